@@ -248,7 +248,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.service }} is down in {{ $labels.environment }}"
-          description: No instance serves. "chora-manifest why {{ $labels.service }}" names the cause. If the service is retired, run "chora-manifest expect {{ $labels.service }} 0 --environment {{ $labels.environment }}".
+          description: No instance serves. "chora-manifest why {{ $labels.service }}" names the cause.
 
       # Unknown instances count, or a restart of the registry or a stale source would raise this alert for all services.
       - alert: ManifestServiceBelowMinimum
@@ -280,7 +280,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.service }} is partly down in {{ $labels.environment }}"
-          description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure. If the remaining instances are enough, run "chora-manifest expect {{ $labels.service }} COUNT --environment {{ $labels.environment }}".
+          description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
 
       - alert: ManifestServiceFailingCalls
         expr: >
@@ -313,7 +313,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.service }} needs attention in {{ $labels.environment }}"
-          description: It may be flapping, lack a leader, or be stuck in a restart. "chora-manifest status" shows the problem and its cause. After you have repaired a flapping service, "chora-manifest expect {{ $labels.service }} COUNT --environment {{ $labels.environment }}" ends the alert.
+          description: It may be flapping, lack a leader, or be stuck in a restart. "chora-manifest status" shows the problem and its cause.
 
       - alert: ManifestNodeDown
         expr: >

@@ -292,9 +292,19 @@ export function servingText({
   return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? 'is' : 'are'} serving`;
 }
 
+/** Returns `servingText`, or a clause such as "0 of 2 instances are working" while instances have an alarm from callers. */
+export function workingText(
+  counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'failing_calls'>,
+  working = countWorking(counts),
+): string {
+  if (working === counts.serving) return servingText(counts);
+  const served_before = counts.served_before ?? counts.serving;
+  return servingText({ serving: working, served_before }).replace(/serving$/, 'working');
+}
+
 /** Returns the words that follow "billing is" with the count, such as "partly down: 1 of 3 instances is serving". */
 export function stateText(verdict: Verdict): string {
-  return `${verdictText(verdict)}${hasCount(verdict) ? `: ${servingText(verdict)}` : ''}`;
+  return `${verdictText(verdict)}${hasCount(verdict) ? `: ${workingText(verdict)}` : ''}`;
 }
 
 /** Returns whether the count adds anything to the words of a verdict. */
@@ -322,7 +332,10 @@ export function countText(verdict: EnvironmentVerdict): string | null {
 }
 
 /** Returns how many serving instances have no alarm from callers. For people and for restarts, the others have failed. */
-export function countWorking({ serving, failing_calls }: EnvironmentVerdict): number {
+export function countWorking({
+  serving,
+  failing_calls,
+}: Pick<EnvironmentVerdict, 'serving' | 'failing_calls'>): number {
   return Math.max(0, serving - (failing_calls?.instances_total ?? failing_calls?.instances.length ?? 0));
 }
 

@@ -108,8 +108,10 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
   for (const { service, verdict } of noted) {
     const { environment, vanished } = verdict;
     const subject = `${service}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
-    // The overview states these kinds in other fields.
-    const own = (yield* facts.listing(service, verdict)).filter(({ kind }) => kind !== 'minimum' && kind !== 'silence');
+    // The overview states these kinds in other fields, and the calls of other services with their problems.
+    const own = (yield* facts.listing(service, verdict)).filter(
+      ({ kind, path = [] }) => kind !== 'minimum' && kind !== 'silence' && path.length <= 2,
+    );
     const text = [`${subject}: ${servingText(verdict)}.`, ...own.map((fact) => fact.text)].join(' ');
     notes.push({ service, ...(environment && { environment }), text });
   }

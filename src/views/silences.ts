@@ -17,7 +17,7 @@ import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './
 import type { Records } from './verdict/index.ts';
 import { recentFailuresIn } from './verdict/shortage.ts';
 import { tallying } from './verdict/tally.ts';
-import { counted } from './why/sentences.ts';
+import { counted, listOf } from './why/sentences.ts';
 
 /** A large registry records a mass silence up to this long after its first instance has become unhealthy. */
 const recordingMs = 15_000;
@@ -91,7 +91,8 @@ function* describingGroup(group: SilentGroup, nowMs: number): Sliced<Silence> {
     if (slice.isOver()) yield;
     sinceMs = Math.min(sinceMs, unhealthySince(instance));
   }
-  const where = hosts.includes(undefined) || hosts.length > maxNamedHosts ? '' : ` on ${hosts.toSorted().join(', ')}`;
+  const where =
+    hosts.includes(undefined) || hosts.length > maxNamedHosts ? '' : ` on ${listOf(hosts.map(String).sort())}`;
   const suspect =
     where && hosts.length === 1 ? 'that host' : 'what they share, such as the network, a proxy or a certificate';
   const text = `${instances.length} instances of ${counted(services.size, 'service')}${where} fell silent together. Check ${suspect}.`;

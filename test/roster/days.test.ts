@@ -19,7 +19,7 @@ function* minutesOf(seed: number, pace = 1): Generator<{ stage: Stage; truth: Tr
 
 test('on 200 generated days, the alarm disagrees with the truth only within the stated limits', {
   timeout: timeLimit(300_000),
-}, async ({ annotate }) => {
+}, () => {
   const minutes = { hidden: 0, ofFailure: 0, falseAlarms: 0, ofCalm: 0 };
   for (let seed = 900_000; seed < 900_200; seed++) {
     for (const { stage, truth } of minutesOf(seed)) {
@@ -30,9 +30,8 @@ test('on 200 generated days, the alarm disagrees with the truth only within the 
       if (truth.demand === 'calm' && alarms) minutes.falseAlarms++;
     }
   }
-  await annotate(JSON.stringify(minutes));
-  expect(minutes.falseAlarms).toBeLessThanOrEqual(2_000);
-  expect(minutes.hidden).toBeLessThanOrEqual(950);
+  // docs/internals/roster.md has these figures. A change of a rule must not make them worse.
+  expect(minutes).toEqual({ hidden: 843, ofFailure: 11_523, falseAlarms: 1_785, ofCalm: 75_993 });
 });
 
 test('a member that restarts from a snapshot every minute has the rosters of one that never restarts', {

@@ -10,11 +10,11 @@ import {
   failureText,
   namesEnvironment,
   serves,
-  servingText,
   shortageTexts,
   type Verdict,
   verdictIn,
   verdictText,
+  workingText,
 } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
@@ -55,7 +55,7 @@ export function factLine({ service, verdict, facts }: Problem): string | null {
   if (!verdict) return null;
   // A member of an earlier release sends no facts.
   const texts = facts
-    ? [`${servingText(verdict)}.`, ...facts.flatMap(({ kind, text }) => (kind === 'silence' ? [] : text))]
+    ? [`${workingText(verdict)}.`, ...facts.flatMap(({ kind, text }) => (kind === 'silence' ? [] : text))]
     : [countText(verdict)?.concat('.'), verdict.failing_calls?.text].filter(Boolean);
   const where = namesEnvironment(verdict) && verdict.environment ? ` in ${verdict.environment}` : '';
   return texts.length > 0 ? `${service}${where}: ${texts.join(' ')}` : null;

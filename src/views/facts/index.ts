@@ -74,7 +74,7 @@ export class Facts {
       ...(yield* findingRelease(scene, own)),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
       ...(yield* findingTrafficFacts(scene)),
-      ...(yield* findingDependencyFacts(scene, this.#verdicts)),
+      ...(yield* findingDependencyFacts(scene, this.#verdicts, own)),
       ...adviceOn(scene),
     ];
     return facts.sort((one, other) => serviceFactKinds.indexOf(one.kind) - serviceFactKinds.indexOf(other.kind));

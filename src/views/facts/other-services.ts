@@ -49,7 +49,7 @@ export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, 
 }
 
 /** States each direct dependency that is in trouble or has just failed, and each indirect one that no local instance serves. */
-export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts): Sliced<Found[]> {
+export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known: readonly Found[]): Sliced<Found[]> {
   const own = metadataOf(scene);
   const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
   const names = new Set(direct);
@@ -66,7 +66,8 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts): Slice
       isOut || (direct.has(name) && verdict.needs_attention)
         ? verdictText({ ...verdict, others: verdictsOf(whole) })
         : direct.has(name) && recentFailureText(scene, name, verdict);
-    if (words) append(namesByWords, words, name);
+    const isKnown = verdict.state === 'failing_calls' && known.some(({ path }) => path?.at(-1) === name);
+    if (words && !isKnown) append(namesByWords, words, name);
   }
   return [...namesByWords].slice(0, maxReasons).map(([words, all]) => ({
     kind: 'dependency',

@@ -3,7 +3,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { hasCount, namesEnvironment, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
+import { hasCount, namesEnvironment, type Verdict, verdictText, workingText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -111,12 +111,12 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
 function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs: number | undefined): string {
   const { service, environment } = inquiry;
   const { failing_calls } = verdict;
-  const count = hasCount(verdict) ? servingText(verdict) : '';
+  const count = hasCount(verdict) ? workingText(verdict) : '';
   const named = namesEnvironment(verdict) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
     const direction = failing_calls?.callers.length ? 'to' : 'from';
-    return `Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `, although ${count}`}.`;
+    return `Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `: ${count}`}.`;
   }
   const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
   const isCalm =

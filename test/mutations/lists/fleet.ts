@@ -34,7 +34,7 @@ export const fleetMutations: readonly Mutation[] = [
     problem: null,
     title: 'A fleet is partly down, and the explanation ignores the failures that the verdict counts',
     file: 'src/views/why/outages.ts',
-    search: '  if (open.length > 0) return yield* describingPartial(alarms, open, true);\n',
+    search: '  if (open.length > 0) return describePartial(timeline, open, true);\n',
     replacement: '',
     caughtBy: [{ ...stories, named: 'four-different-losses' }],
   },

@@ -30,7 +30,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'The explanation of an outage takes a crash for a planned stop',
     file: 'src/views/why/losses.ts',
-    search: "return isCrash(event) ? 'crash' : 'stop';",
+    search: "return fate === 'crashed' ? 'crash' : 'stop';",
     replacement: "return 'stop';",
     caughtBy: [{ test: 'test/views/why/causes.test.ts' }],
   },

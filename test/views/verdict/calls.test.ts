@@ -55,7 +55,7 @@ test('every report says who saw which instance fail', async () => {
   const text = '20 of 20 calls from portal and shop to billing-1 got 503. billing-2 answers them.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
-    `Calls to billing have been failing since TIME, although 2 instances are serving. ${text}`,
+    `Calls to billing have been failing since TIME: 1 of 2 instances is working. ${text}`,
   );
   expect(renderOverview(overview, false)).toContain(text);
   expect(remarksOf(verdict)).toEqual([text]);

@@ -17,9 +17,10 @@ import type { Explanation } from '../../../src/model/causes/explanation.ts';
 import { related } from '../../../src/model/dependencies.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import type { RegistryService } from '../../../src/model/service.ts';
+import { troubleClauses } from '../../../src/model/trouble.ts';
 import { type Verdict, verdictIn, verdictsOf, verdictText } from '../../../src/model/verdict.ts';
 import { servicesOf, withMissing } from '../../../src/ui/graph/shown-graph.ts';
-import { shownVerdict, verdictOfProblem, verdictOfService, worstOutages } from '../../../src/ui/parts/shown-verdict.ts';
+import { shownVerdict, verdictOfProblem, verdictOfService } from '../../../src/ui/parts/shown-verdict.ts';
 import { makingGraph } from '../../../src/views/graph.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { addingVerdicts } from '../../../src/views/verdict/index.ts';
@@ -169,10 +170,8 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   },
   'the headline of the overview in the web UI'({ overview, service, environment, verdict }) {
     if (environment) return null;
-    const { services, text } = worstOutages(overview.problems);
-    // The headline names only the worst outages, but it must name some outage while this service is down.
-    if (!services.includes(service)) return verdict.state === 'down' ? [services.length > 0, true] : null;
-    return [text, verdictText(verdict)];
+    const clause = troubleClauses(overview).find((each) => each.problem?.service === service);
+    return clause ? [clause.text, expect.stringContaining(` is ${verdictText(verdict)}`)] : null;
   },
   'the graph in the web UI'({ graph, overview: { problems }, service, environment, verdict }) {
     const shown = servicesOf(withMissing(graph, problems), problems).get(service);

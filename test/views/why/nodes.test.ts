@@ -93,7 +93,7 @@ describe('nodes that fall silent together', () => {
     hosts.wait(40, ...early, 'shop/shop-1');
     for (const instance of [...early, 'shop/shop-1']) hosts.lapse(instance);
     expect(hosts.overview.silences?.map((each) => each.silent_nodes?.includes('web-1'))).toEqual([isIncluded]);
-    expect((await hosts.why('shop')).summary.includes('web-1, web-2, web-3, web-4 fell silent together')).toBe(
+    expect((await hosts.why('shop')).summary.includes('web-1, web-2, web-3 and web-4 fell silent together')).toBe(
       isIncluded,
     );
   });
@@ -102,7 +102,7 @@ describe('nodes that fall silent together', () => {
     const hosts = new Hosts();
     hosts.wait(40, ...shops);
     for (const instance of shops) hosts.lapse(instance);
-    expect((await hosts.why('shop')).summary).toContain('web-1, web-2, web-3 fell silent together');
+    expect((await hosts.why('shop')).summary).toContain('web-1, web-2 and web-3 fell silent together');
   });
 });
 

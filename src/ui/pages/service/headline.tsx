@@ -3,12 +3,12 @@ import { belowMinimumText } from '../../../model/drains/minimum-texts.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
-import { usualOf } from '../../../model/verdict.ts';
+import { usualOf, workingText } from '../../../model/verdict.ts';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { servingCount, shownVerdict, verdictOfService, workingCount } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
-import { countClause, countOf } from '../problem-summary.ts';
+import { countOf } from '../problem-summary.ts';
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
@@ -56,5 +56,5 @@ function countsOf(summary: ServiceSummary): string {
   // The facts have the counts of the other environments.
   if (verdict?.others && verdict.needs_attention) return countOf(verdict);
   const usual = Math.max(instances, verdict ? usualOf(verdict) : 0);
-  return countClause({ serving, served_before: usual > serving ? usual : undefined }, workingCount(summary));
+  return workingText({ serving, served_before: usual > serving ? usual : undefined }, workingCount(summary));
 }
