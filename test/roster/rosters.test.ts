@@ -32,7 +32,7 @@ test('clean stops are stated for an hour, and raise no alarm', () => {
   stop('abcd');
   stage.drain('web/e');
   expect(stage.verdict().needs_attention).toBe(false);
-  expect(countText(stage.verdict())).toMatch(/^1 of usually 6 .*e is drained, and 4 were stopped/);
+  expect(countText(stage.verdict())).toMatch(/^1 of 6 .*e is drained, and 4 were stopped/);
   stage.wait(3_600);
   expect(stage.verdict().served_before).toBe(2);
 });

@@ -126,3 +126,9 @@ export function localTime(time: string | number): string {
 function pad(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - [...text].length));
 }
+
+/** Converts the UTC times in the registry's sentences, so that the output has one time zone. Quotations stay as they are. */
+export function withLocalTimes(text: string): string {
+  const quotationOrTime = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
+  return text.replaceAll(quotationOrTime, (found, time: string | undefined) => (time ? localTime(time) : found));
+}

@@ -4,7 +4,7 @@ import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
 import { troubleClauses } from '../../model/trouble.ts';
 import { type DrainedInstance, namedEnvironmentOf, namesEnvironment, servingOf, usualOf } from '../../model/verdict.ts';
-import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
+import { type Column, paint, printable, renderDuration, renderTable, withLocalTimes } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
@@ -48,7 +48,7 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   });
   const counts = shown
     .flatMap((problem) => factLine(problem) ?? [])
-    .map((line) => `${printable(line)}\n`)
+    .map((line) => `${printable(withLocalTimes(line))}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
 }
@@ -87,7 +87,7 @@ function renderDrainedNodes(
 
 function renderNotes(overview: Overview, environment: string | undefined): string {
   const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0, command = 'services'): string[] => [
-    ...notesIn(notes, environment).map(({ text }) => `${printable(text)}\n`),
+    ...notesIn(notes, environment).map(({ text }) => `${printable(withLocalTimes(text))}\n`),
     ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest ${command}"\n`] : []),
   ];
   const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));

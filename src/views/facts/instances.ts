@@ -145,14 +145,14 @@ function factOfWarning(output: string, instances: readonly Instance[]): Found {
 }
 
 /** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
-function factsOfRestarts({ roster, covers, listed, verdict, service }: Scene, stated: readonly Loss[]): Found[] {
+function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): Found[] {
   const all = roster?.relapses.filter(({ environment }) => covers(environment)) ?? [];
   const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
+  const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
+  const hasRestarted = (id: string, atMs: number): boolean =>
+    starts.some((each) => each.instance.registration.id === id && each.atMs >= atMs);
   const ends = all.flatMap((series) =>
-    series.failures.filter(({ id, atMs }) => {
-      const instance = listed?.outlineOf(id);
-      return !statedMs.has(atMs) && (isFlapping(series) || (instance !== undefined && instance.registeredAtMs >= atMs));
-    }),
+    series.failures.filter(({ id, atMs }) => !statedMs.has(atMs) && (isFlapping(series) || hasRestarted(id, atMs))),
   );
   const ids = [...new Set(ends.map(({ id }) => id))].sort();
   const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as Found[]];

@@ -196,7 +196,7 @@ test('the overview names a removed instance by its node', async () => {
   const last = await host({ service, node: { ...node, name: 'db-2' } });
   await registry.setMaintenance({ name, id, draining: true });
   await registry.deregister({ name, id });
-  expect((await read('overview')).minimum_notes[0].text).toContain('Instance pg on Db-1 left');
+  expect((await read('overview')).minimum_notes[0].text).toContain('until pg on Db-1 returns');
   await registry.deregister({ name, id: last.id });
   await expect
     .poll(async () => (await read('overview')).problems, { timeout: 10_000 })

@@ -85,7 +85,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
         service: 'ledger',
         status: 'missing',
         verdict: 'down',
-        shortage: '0 of usually 1 instance serves: l1 crashed',
+        shortage: 'its only instance is not serving: l1 crashed',
         problem: 'missing',
         description: 'Keeps the books',
       },
@@ -121,7 +121,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     });
     expect(result.dependencies_down).toContainEqual({
       service: 'ledger',
-      shortage: '0 of usually 1 instance serves: l1 crashed',
+      shortage: 'its only instance is not serving: l1 crashed',
       status: 'missing',
       verdict: 'down',
       direct: false,
@@ -131,7 +131,9 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
 
   test('why is the ledger down?', async () => {
     const explanation = await ask('why', { service: 'ledger' });
-    expect(explanation).toEqual((await call(registry.url, 'GET', '/v1/why/ledger')).body);
+    const { current_facts, ...rest } = (await call(registry.url, 'GET', '/v1/why/ledger')).body;
+    expect(explanation).toEqual(rest);
+    expect(explanation.summary).toContain(current_facts[0].text);
     expect(explanation.cause).toBe('crash');
     expect((await ask('why', { service: 'ledger', at: '2001-01-01' })).cause).toBeUndefined();
   });

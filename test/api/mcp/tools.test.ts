@@ -68,7 +68,7 @@ test('lists every service once over several pages, with the problems first', asy
   const [first, ...rows] = pages.flatMap(({ services }) => services);
   expect(first).toEqual({
     service: 'billing',
-    shortage: '0 of usually 1 instance serves: billing-1 is unhealthy',
+    shortage: 'its only instance is not serving: billing-1 is unhealthy',
     status: 'unhealthy',
     verdict: 'down',
     problem: 'down',

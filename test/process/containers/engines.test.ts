@@ -42,11 +42,7 @@ for (const name of ['docker', 'podman'] as const) {
       await engine.start();
       // Docker stops all containers, and starts only those with a restart policy again.
       if (name === 'podman') await engine.docker('stop', 'shop-db-1');
-      await check(
-        'restart of the engine',
-        webs,
-        /^db is flapping\. No local instance has served since .* stopped by SIGTERM/,
-      );
+      await check('restart of the engine', webs, /^db has been flapping .* not serving\. .* stopped by SIGTERM/);
     });
 
     test('keeps the minimum while two drains recreate their containers', async () => {

@@ -32,7 +32,7 @@ export interface Step {
 const db = 'shop-db-1';
 const allUp = { running: ['db', 'web', 'web'], why: /^db is up/ };
 /** From its third outage on, the service counts as flapping. */
-export const upAgain = /^db is (up|flapping)/;
+export const upAgain = /^db (is up|has been flapping)/;
 const dbDown = (why: RegExp) => ({ running: ['web', 'web'], why });
 const start = (title: string): Step => ({ title, act: (engine) => engine.docker('start', db), ...allUp });
 const up = (engine: EngineHost, webs: number, mode = '--no-recreate') =>

@@ -108,7 +108,7 @@ test('instances that fell silent together get one line', () => {
   world.wait(40, ...names);
   for (const name of names) world.lapse(name);
   expect(status()).toMatch(
-    /\n3 instances of 3 services on host-cart, host-mail, host-shop fell silent together.*network/,
+    /\n3 instances of 3 services on host-cart, host-mail and host-shop fell silent together.*network/,
   );
 });
 

@@ -198,7 +198,7 @@ describe('a drained node', () => {
         cause: 'drain',
         summary: expect.stringContaining('because instances f1 on n1 and f2 on n1 were drained with the node'),
       },
-      /no outage/,
+      /^shop is up(?!.*down)/,
     ],
     [601, { cause: 'check' }, /was partly down/],
   ])(

@@ -126,3 +126,11 @@ test('names a shared id and a lock of that name beside the cause', async () => {
     /a crashed.*"b:80" and "clone:80" .* id b.*lock web is held by "one", with 1 waiting/,
   );
 });
+
+test('counts the processes that ended without a word, because the next one took their id', async () => {
+  for (const id of 'abcabc') {
+    stage.wait(5);
+    stage.start(`web/${id}`);
+  }
+  expect(await summaryOf()).toContain('Instances a, b and c restarted 6 times in the last 15 minutes.');
+});

@@ -14,6 +14,7 @@ import {
   renderData,
   renderDuration,
   renderTable,
+  withLocalTimes,
   wrap,
 } from '../../terminal/output.ts';
 
@@ -90,12 +91,6 @@ function render({ summary, began_at, ended_at, facts, affected, leaders = [] }: 
     facts.length === 0 ? '' : renderTable(columns, facts, io.colour, width),
   ];
   return `${paragraphs.filter(Boolean).join('\n\n')}\n`;
-}
-
-/** Converts the UTC times in the registry's sentences, so that the output has one time zone. Quotations stay as they are. */
-function withLocalTimes(text: string): string {
-  const quotationOrTime = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
-  return text.replaceAll(quotationOrTime, (found, time: string | undefined) => (time ? localTime(time) : found));
 }
 
 /** Adds the actor, unless the sentence already names the actor. */

@@ -5,7 +5,7 @@ import { adminToken } from '../../../server/security/secured.ts';
 import { startMemberWith } from '../../../ui/registry.ts';
 import { run } from '../../command-line.ts';
 
-it('status begins with a lost service, and its advice ends the alarm in any shell', async () => {
+it('status begins with a lost service, and expect ends the alarm in any shell', async () => {
   await using registry = await startMemberWith([]);
   const { client } = registry;
   // The counts of status must omit this instance.
@@ -16,7 +16,7 @@ it('status begins with a lost service, and its advice ends the alarm in any shel
   const metrics = async () => (await fetch(`${registry.url}/v1/metrics/services`)).text();
   await client.register({ name: 'web', id: 'a', version: '1.0.0', interfaces: { CLI: 'x' }, metadata: { min_up: 1 } });
   await cli('expect', 'web', '2');
-  expect((await cli('services')).err).toContain('web: 1 of usually 2 instances serves');
+  expect((await cli('services')).err).toContain('web: 1 of 2 instances is serving');
   await client.deregister({ name: 'web', id: 'a', reason: 'a release' });
   const { out } = await cli('status');
   expect(out).toMatch(/^web is down\.\n0 of 2 instances up/);
@@ -24,8 +24,8 @@ it('status begins with a lost service, and its advice ends the alarm in any shel
   expect(await metrics()).toMatch(/^manifest_service_verdict\{service="web".*state="down"\} 1$/m);
 
   vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
-  const [, advice = ''] = /run "chora-manifest (expect .*)"/.exec(out) ?? [];
-  expect((await cli(...advice.split(' '))).out).toBe('retired web in production\n');
+  expect(out).not.toContain('chora-manifest expect');
+  expect((await cli('expect', 'web', '0')).out).toBe('retired web in production\n');
   expect((await cli('status')).out).toContain('0 of 0 instances up, no service needs attention');
   expect((await cli('history', 'web')).out).toMatch(/expected +web +- .*127\.0\.0\.1 +web was retired in production/);
   expect((await cli('history', 'shop')).out).toBe('');

@@ -15,7 +15,7 @@ it('shows a minimum, a mistake in it, a forced drain with its caller, and its en
   const { revision } = await client.registerQuietly({ ...billing, id: 'b', metadata: { min_up: 'two' } });
   expect((await run(['services', '--name=billing', ...url])).out).toMatch(/UP +MIN UP.*\nbilling +up +2 +2 /);
   expect((await run(['get', 'billing', ...url])).out).toMatch(/MIN UP\n.* a .* 2\n.* b .* invalid\n/);
-  expect((await run(['status', ...url])).out).toContain('billing needs 2 instances up. Its minimum blocks every drain');
+  expect((await run(['status', ...url])).out).toContain('billing needs 2 instances up, which blocks every drain');
 
   await client.calls.setMaintenance({ name: 'billing', id: 'a', draining: true, force: true });
   expect((await run(['history', 'billing', ...url])).out).toMatch(/ a +127\.0\.0\.1 .*forced below min_up 2/);
