@@ -82,6 +82,8 @@ function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, ha
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note) roster.notes.delete(note.of.id);
   if (vacancy) roster.close(vacancy);
+  // After a failure, the old registration can pass its probe at its successor's address, until its heartbeats are missed.
+  else if (roster.relapses.length > 0 && hasTwin(roster, arrival)) roster.surplus.push(atMs + patienceMs);
   else if (atMs >= roster.servingSinceMs + togetherMs)
     roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
   return vacancy;
