@@ -11,7 +11,7 @@ import type { Overview, ServiceNote } from '../model/overview.ts';
 import { assumedEnvironment } from '../model/records.ts';
 import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { isGone, type Roster } from '../roster/roster.ts';
+import { isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import type { Finding } from './verdict/calls.ts';
@@ -62,7 +62,7 @@ export class Mentions {
   *addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
     for (const verdict of listed.declaresMinimum ? verdictsOf(whole) : []) {
       const { environment, serving, counting = serving, min_up = 0 } = verdict;
-      const text = yield* describingMinimum(listed, verdict, rosterIn(rosters, verdict));
+      const text = yield* describingMinimum(listed.name, listed, verdict, rosterIn(rosters, verdict));
       const key = `${counting < min_up ? 0 : 1} ${listed.name} ${environment}`;
       if (text) this.#minimums.take({ key, note: { service: listed.name, ...(environment && { environment }), text } });
     }
@@ -100,7 +100,8 @@ function isNotable(
 ): boolean {
   const failures = roster?.relapses.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
   const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
-  return Boolean(starting || failure) || (serving > 0 && (isLarge || failures >= severalFailures));
+  const isFinishedJob = serving === 0 && !vacancies.some(isLost);
+  return Boolean(starting || failure) || (!isFinishedJob && (isLarge || failures >= severalFailures));
 }
 
 function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceNote[]> {

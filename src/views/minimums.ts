@@ -10,20 +10,21 @@ import { counted, listOf } from './why/sentences.ts';
 
 /** Returns `undefined` if the service has no minimum, or has a spare instance. */
 export function* describingMinimum(
+  name: string,
   service: ListedService | undefined,
   verdict: EnvironmentVerdict,
   roster: Roster | undefined,
 ): Sliced<string | undefined> {
   const { min_up: minimum, counting = verdict.serving, environment } = verdict;
-  if (!service?.declaresMinimum || !minimum || counting > minimum) return undefined;
+  if (!minimum || counting > minimum) return undefined;
   let size = 0;
-  for (const instance of service.outlines()) {
+  for (const instance of service?.outlines() ?? []) {
     if (environmentOf(instance) === (environment ?? assumedEnvironment) && ++size > minimum) break;
     if (slice.isOver()) yield;
   }
   const warned = counting < verdict.serving ? `, and has ${counting} without a warning` : '';
-  const needs = `${service.name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}`;
-  if (size > minimum) return counting < minimum ? `${needs}.` : undefined;
+  const needs = `${name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}`;
+  if (size > minimum || !service?.declaresMinimum) return counting < minimum ? `${needs}.` : undefined;
   // A lower minimum would let a broken release continue, so it is not advised while an instance is absent or has failed.
   const absent = roster?.vacancies.all().flatMap(({ of }) => (of.drain && isGone(of) ? (of.label ?? of.id) : [])) ?? [];
   const returns = `${listOf(absent)} ${absent.length > 1 ? 'return' : 'returns'}`;

@@ -68,7 +68,7 @@ export class Facts {
     const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...(yield* findingCallFacts(scene, this.#verdicts))];
-    const minimum = yield* describingMinimum(listed, verdict, roster);
+    const minimum = yield* describingMinimum(service, listed, verdict, roster);
     const facts: Found[] = [
       ...own,
       ...(yield* findingRelease(scene, own)),

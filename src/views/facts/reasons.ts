@@ -74,11 +74,11 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
 }
 
 /** Says what the roster adds to the reason of a loss. */
-function sequelOf({ kind, instance, isStart, awaited }: Loss, isPlural: boolean): string {
+function sequelOf({ kind, instance, isStart, awaited, end }: Loss, isPlural: boolean): string {
   if (awaited)
     return `, and ${isPlural ? 'have' : 'has'} not returned from ${awaited === 'reboot' ? 'the reboot of the host' : 'the restart'}`;
   if (kind === 'stop' && instance.maintenance?.draining) return ' during a drain';
-  const isUnready = isStart && (kind === 'check' || kind === 'reported' || kind === 'unchecked');
+  const isUnready = isStart && !end && (kind === 'check' || kind === 'reported' || kind === 'unchecked');
   return isUnready ? `, so ${isPlural ? 'they are' : 'it is'} not ready yet` : '';
 }
 

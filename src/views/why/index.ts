@@ -137,7 +137,7 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
     outage && isRelevant
       ? await explainOutage(means, investigation, outage, facts, lasts || verdict.state === 'flapping')
       : await reader.run(explainingNoOutage(catalog, focused, investigation, clusterEvents, verdict));
-  const present = { records, verdicts, verdict, facts, claims: state.claims, inquiry, investigation, lasts };
+  const present = { records, verdict, facts, claims: state.claims, inquiry, investigation, lasts };
   const answer = await reader.run(answeringPresent(present, account));
   return completed(means, inquiry, investigation, {
     ...answer,

@@ -1,8 +1,10 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
 import type { Sliced } from '../../base/slices.ts';
+import { currentMs, hasMostlyFailed } from '../../model/causes/call-reports.ts';
 import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
+import { isServing } from '../../model/traffic.ts';
 import { hasCount, namesEnvironment, type Verdict, verdictText, workingText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -10,7 +12,7 @@ import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/relapses.ts';
 import type { Found } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
-import type { Records, Verdicts } from '../verdict/index.ts';
+import type { Records } from '../verdict/index.ts';
 import { productionFirst } from '../verdict/needs.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
@@ -27,7 +29,6 @@ export interface Account extends Explanation {
 
 interface Present {
   readonly records: Records;
-  readonly verdicts: Verdicts;
   readonly verdict: Verdict;
   readonly facts: readonly Found[];
   readonly claims: ReadonlyClaimTable;
@@ -56,7 +57,7 @@ export function* answeringPresent(
 ): Sliced<Explanation> {
   const { verdict, facts, inquiry, records, lasts } = present;
   const sinceMs = sinceMsOf(present);
-  const ofCalls = verdict.failing_calls && !lasts ? yield* guessingFromCalls(present) : [];
+  const ofCalls = verdict.failing_calls && !lasts ? guessesFromCalls(present) : [];
   const likely = [...new Set([...(account.likely_causes ?? []), ...ofCalls.map(({ cause }) => cause)])];
   // The guesses follow the facts about the dependencies, and come before the advice and the other environments.
   const [ownEnd, othersEnd] = (['dependency', 'environment'] as const).map((first) => {
@@ -126,18 +127,25 @@ function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs
 }
 
 /** An instance with an alarm from callers has the same suspects as one that has failed a check. */
-function* guessingFromCalls({
-  verdict,
-  verdicts,
-  facts,
-  records,
-  inquiry,
-}: Present): Sliced<{ cause: Cause; text: string }[]> {
+function guessesFromCalls({ verdict, facts, records, inquiry }: Present): { cause: Cause; text: string }[] {
   const { instances = [], since = '' } = verdict.failing_calls ?? {};
   const own = facts.filter(({ environment }) => environment === verdict.environment);
   if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return [];
   const guesses: { cause: Cause; text: string }[] = [];
-  const path = own.findLast((fact) => fact.path)?.path;
+  // The record keeps the last failure of an instance that works again, so a survivor is one without a current failure.
+  const { witnesses, nowMs = 0 } = records.calls ?? {};
+  const heard = [...(witnesses?.about(inquiry.service) ?? [])];
+  const failing = new Set(
+    heard.flatMap((each) => (hasMostlyFailed(each) && nowMs - each.atMs < currentMs ? each.id : [])),
+  );
+  const outlineOf = (id = '') => records.catalog.service(inquiry.service)?.outlineOf(id);
+  const { environment } = outlineOf(instances[0])?.registration.metadata ?? {};
+  const survivors = heard.flatMap(({ id, lease_id, failures }) => {
+    const other = failing.has(id) ? undefined : outlineOf(id);
+    const isComparable = other && isServing(other) && other.registration.metadata.environment === environment;
+    return isComparable && (failures > 0 || other.leaseId === lease_id) ? id : [];
+  });
+  const path = survivors.length > 0 ? undefined : own.findLast((fact) => fact.path)?.path;
   if (path) {
     const through = path.length > 2 ? ` (${path.join(' → ')})` : '';
     guesses.push({
@@ -147,12 +155,8 @@ function* guessingFromCalls({
   }
   const { event } = own.find(({ release }) => release)?.release ?? {};
   const hasVersion = (id: string): boolean =>
-    records.catalog.service(inquiry.service)?.outlineOf(id)?.registration.version ===
-    event?.instance.registration.version;
-  const findings = (yield* verdicts.findingCalls()).get(inquiry.service) ?? [];
-  const hasSurvivor = findings.some(
-    ({ role, testimony: { id } }) => role === 'answers' && hasVersion(id) && !instances.includes(id),
-  );
+    outlineOf(id)?.registration.version === event?.instance.registration.version;
+  const hasSurvivor = survivors.some(hasVersion);
   if (event && Math.abs(Date.parse(since) - event.atMs) <= shortlyMs && instances.every(hasVersion) && !hasSurvivor)
     guesses.push({ cause: 'release', text: `That release ${path ? 'can also be the' : 'is the likely'} cause.` });
   return guesses;
