@@ -13,11 +13,13 @@ import { Story } from './story.ts';
 
 const attemptTimeoutMs = 300;
 
-const methods = ['GET', 'GET', 'GET', 'POST'];
+const usualMethods = ['GET', 'GET', 'GET', 'POST'];
 
 interface Options {
   readonly reporter?: AttemptListener | undefined;
   readonly judgesCalls?: boolean;
+  /** One call with each of these methods begins at once. */
+  readonly methods?: readonly string[] | undefined;
 }
 
 /** It has its own random numbers, so without a reporter it changes nothing else in a day. */
@@ -28,13 +30,14 @@ export class CallerByName {
   readonly #balancer: Balancer;
   readonly #promise: CallsSucceed;
   readonly #host: string;
+  readonly #methods: readonly string[];
   #records: readonly InstanceRecord[] = [];
 
   constructor(
     fleet: Fleet,
     { service, machine }: Pick<Caller, 'service' | 'machine'>,
     view: ServiceView,
-    { reporter, judgesCalls = true }: Options = {},
+    { reporter, judgesCalls = true, methods = usualMethods }: Options = {},
   ) {
     const name = `${service.label} from ${machine.name}`;
     const random = fleet.random.fork(name);
@@ -50,6 +53,7 @@ export class CallerByName {
       callsAtOnce: methods.length,
     });
     this.#host = machine.name;
+    this.#methods = methods;
   }
 
   /** Begins several calls at once. @param allowed the addresses that `pick` returns, which promises 1 and 2 judge */
@@ -62,7 +66,7 @@ export class CallerByName {
       this.#promise.instancesChanged(records.flatMap((each) => addressOf(each) ?? []));
     }
     this.#promise.allow(allowed);
-    if (allowed.length > 0) for (const method of this.#random.shuffled(methods)) void this.#send(method);
+    if (allowed.length > 0) for (const method of this.#random.shuffled(this.#methods)) void this.#send(method);
   }
 
   async #send(method: string): Promise<void> {

@@ -24,6 +24,8 @@ export interface Capacity {
   readonly usual: Readonly<Pick<UsualNumber, 'least' | 'most'>>;
   /** How many of the failed, broken and forgotten places an additional instance may have replaced. */
   readonly replaced: number;
+  /** The places that failed while they served, and after whose failure no place was added. No scale-out excuses them. */
+  readonly unreplaced: readonly Place[];
   /** Whether callers have their usual number, apart from the working places that an operator has taken away. */
   readonly isWhole: boolean;
 }
@@ -70,7 +72,15 @@ export class CapacityMeter {
     const isSettled = (place: Place) =>
       serving.includes(place) || this.#isTakenAway(place) || !(missed(place) || place.has('starting', 'broken'));
     const isWhole = serving.length > 0 && (isFull || places.every(isSettled));
-    return { places, serving, changing, out, failed, broken, forgotten, usual: { least, most }, replaced, isWhole };
+    const addedMs = Math.max(...used.map(({ firstAnswerMs }) => firstAnswerMs));
+    const unreplaced = out.filter(
+      (place) =>
+        (this.#servedAtMs.get(place) ?? 0) > addedMs &&
+        this.#hasFailed(place) &&
+        this.#newPodsAfter([place], used) === 0,
+    );
+    const usual = { least, most };
+    return { places, serving, changing, out, failed, broken, forgotten, usual, replaced, unreplaced, isWhole };
   }
 
   /** A pod that is created after a failure replaces the failed pod, even if another pod was once deleted on its host. */

@@ -42,6 +42,10 @@ export interface Service {
   readonly usesServe: boolean;
   /** The label of a service without which the probes of this service fail. */
   readonly needs: string | undefined;
+  /** The label of a service that its processes call by name. While all those calls fail, they answer 502, and pass their probes. */
+  readonly calls: string | undefined;
+  /** The pause between those calls, which is `every=` in the text. */
+  readonly callEveryMs: number;
 }
 
 export interface Line {
@@ -123,5 +127,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     isWrapped: options.wrapped === 'yes',
     usesServe: options.serve === 'yes',
     needs: options.needs,
+    calls: options.calls,
+    callEveryMs: Number(options.every ?? 1) * 1_000,
   };
 }

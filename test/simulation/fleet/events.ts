@@ -3,6 +3,7 @@
  * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
  * A `reboot` that names a service installs a new program for it. After `power-off` with `restart=no`, containers stay down.
  * `remove` is a scale-in, and `stop` is a clean stop that nobody wanted. With `pre=`, a new program is a pre-release.
+ * With `answers=`, a new program passes its probes, and gives that status to every call.
  * `reuse` kills a process, and gives its address to the service that `by=` names, until the next process starts.
  */
 
@@ -31,6 +32,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     livesMs: msOf('lives'),
     isWrapped: options.wrapped === 'yes',
     firstStatus: options.status,
+    answers: options.answers as Program['answers'],
   };
   const later = (undo: () => void) => world.after(forMs, undo);
   const die = (unit: Unit, how: Ending) => {

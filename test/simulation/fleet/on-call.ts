@@ -7,6 +7,7 @@ import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
 import { CauseTrue } from './promises/cause-true.ts';
 import { TroubleReported } from './promises/trouble-reported.ts';
+import { WhyComplete } from './promises/why-complete.ts';
 import { WitnessesHeard } from './promises/witnesses-heard.ts';
 import { lookEveryMs, readMetrics, readReports, reportsText, truthText } from './reports.ts';
 
@@ -19,6 +20,7 @@ interface Watched {
   readonly trouble: TroubleReported | null;
   readonly cause: CauseTrue | null;
   readonly calls: WitnessesHeard;
+  readonly why: WhyComplete;
   /** The story repeats the reports only when this outline of them changes. */
   outline: string;
 }
@@ -37,6 +39,7 @@ export class OnCall {
       trouble: promises.includes(4) ? new TroubleReported(fleet, service) : null,
       cause: promises.includes(5) ? new CauseTrue(fleet, service) : null,
       calls: new WitnessesHeard(fleet, service),
+      why: new WhyComplete(fleet, service),
       outline: '',
     }));
     fleet.every(lookEveryMs, () => this.#look().catch(expectRefusal));
@@ -70,10 +73,11 @@ export class OnCall {
 
   async #lookAt(watched: Watched, member: Member, look: number): Promise<void> {
     const { story, truth } = this.#fleet;
-    const { service, meter, trouble, cause, calls } = watched;
+    const { service, meter, trouble, cause, calls, why } = watched;
     const reports = await readReports(member, service);
     const capacity = meter.measure();
     const breaches = story.breaches.length;
+    if (trouble) why.judge(capacity, reports);
     if (noticedUntilMs(truth, service) > 0) {
       trouble?.judge(look, capacity, reports);
       cause?.judge(capacity, reports);

@@ -41,6 +41,8 @@ export interface Stop {
   readonly wasDrained: boolean;
   /** Whether the process or its probes had already failed when the operator started the run. */
   readonly hadFailed: boolean;
+  /** Whether a restart has failed at another place of the service, which is still drained and has the bad release. */
+  readonly followsFailedRestart: boolean;
 }
 
 export interface Rollout {
@@ -64,6 +66,7 @@ interface Run {
   readonly asked: ReadonlyMap<Spell, Place>;
   readonly isReboot: boolean;
   hasRunCommand: boolean;
+  hasFailed: boolean;
 }
 
 type Subject = Unit['key'] | { readonly node: string };
@@ -171,10 +174,20 @@ export class Operators {
     );
   }
 
-  #tellStop(stop: Omit<Stop, 'wasDrained' | 'hadFailed'>, failing: readonly Place[]): void {
+  #tellStop(stop: Omit<Stop, 'wasDrained' | 'hadFailed' | 'followsFailedRestart'>, failing: readonly Place[]): void {
     const withoutFailure = this.#runs.filter(({ process, hasRunCommand }) => process.isAlive || !hasRunCommand);
+    const left = this.#runs.flatMap(({ hasFailed, hasRunCommand, asked }) =>
+      hasFailed && hasRunCommand ? [...asked] : [],
+    );
+    const isBlocking = ([spell, place]: readonly [Spell, Place]) =>
+      place !== stop.place &&
+      place.service === stop.place.service &&
+      place.spells.has(spell) &&
+      place.has('broken') &&
+      place.since(spell.fromMs, ['broken']).length === 1;
     this.onStop({
       ...stop,
+      followsFailedRestart: left.some(isBlocking),
       hadFailed: failing.includes(stop.place),
       wasDrained: hasDrainBeside(stop.place, withoutFailure),
     });
@@ -208,7 +221,7 @@ export class Operators {
     const covered = () =>
       'node' in subject ? this.#fleet.truth.places.filter(({ host }) => host === subject.node) : places;
     const asked = noteDrains(target, covered);
-    const noted: Run = { process, asked, isReboot, hasRunCommand: false };
+    const noted: Run = { process, asked, isReboot, hasRunCommand: false, hasFailed: false };
     this.#runs.push(noted);
     const patience = {
       waitMs,
@@ -233,6 +246,7 @@ export class Operators {
       return { hasFailed: false };
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof CommandEnded)) expectRefusal(error);
+      noted.hasFailed = true;
       tell(`has failed: ${(error as Error).message}`);
       return { hasFailed: true, hint: error instanceof CommandError ? error.hint : null };
     } finally {

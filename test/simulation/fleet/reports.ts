@@ -1,10 +1,14 @@
 /** Reads the reports as somebody on call would, and puts them into words for the story. */
 
+import { readProblems } from '../../../src/api/mcp/problems.ts';
+import type { Reader } from '../../../src/api/mcp/reader.ts';
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import { problemsIn } from '../../../src/cli/terminal/verdicts.ts';
 import type { Member } from '../../../src/member/member.ts';
 import type { Explanation } from '../../../src/model/causes/explanation.ts';
+import type { Overview } from '../../../src/model/overview.ts';
 import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
 import type { Service } from './day.ts';
 import type { Place } from './truth.ts';
@@ -20,6 +24,13 @@ export interface Reports {
   /** The first line of `status`, and its row for the service. */
   readonly headline: string;
   readonly row: string | undefined;
+  /** All that `status` says about services and nodes, and its lines below the table that are about the service. */
+  readonly status: string;
+  readonly lines: readonly string[];
+  /** The overview, with only the problems of the service's environment. */
+  readonly overview: Overview;
+  /** What the tool `cluster_status` tells an AI agent about services and nodes. */
+  readonly tool: Readonly<Record<string, unknown>>;
   readonly why: Explanation;
 }
 
@@ -34,9 +45,29 @@ export async function readReports({ registry }: Member, { name, environment }: S
       (each) => (each?.environment ?? 'production') === (environment ?? 'production'),
     );
   const problem = own(overview.problems.find(({ service }) => service === name)?.verdict);
-  const [headline = '', ...lines] = renderOverview(overview, false, environment).split('\n');
-  const row = lines.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
-  return { problem: problem?.needs_attention ? problem : undefined, verdict: why.verdict, headline, row, why };
+  const status = renderOverview(overview, false, environment);
+  const [headline = '', ...rest] = status.split('\n');
+  const lines = rest.filter((line) => isAbout(name, line));
+  const narrowed = problemsIn(overview, environment);
+  // The tool gets the overview that was read already, because a further request would change the course of the day.
+  const tool = await readProblems({ run: async () => ({ value: narrowed }) } as unknown as Reader, 'stale');
+  const row = rest.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
+  return {
+    problem: problem?.needs_attention ? problem : undefined,
+    verdict: why.verdict,
+    headline,
+    row,
+    status,
+    lines,
+    overview: narrowed,
+    tool,
+    why,
+  };
+}
+
+/** Returns whether a note or a line of `status` is about the service with this name. */
+export function isAbout(name: string, line: string): boolean {
+  return line.startsWith(`${name}:`) || (line.startsWith(`${name} `) && !line.startsWith(`${name}  `));
 }
 
 /** Returns the text that Prometheus scrapes for the services and nodes. */

@@ -34,6 +34,7 @@ test.each([
   'usual-number.ts',
   'counter-evidence.ts',
   'day.ts',
+  'hearing.ts',
   'promises/calls-succeed.ts',
   'promises/errors-bounded.ts',
   'promises/witnesses-heard.ts',

@@ -13,7 +13,9 @@ export async function shorten(day: string, check: string, promises?: readonly nu
   };
   await tryWith(lines);
   for (const line of lines.slice(1, -1).reverse()) {
-    const isNeeded = lines.some((each) => each.includes(`needs=${line.split(' ')[1]}`));
+    const isNeeded = lines.some((each) =>
+      ['needs', 'calls'].some((key) => each.includes(`${key}=${line.split(' ')[1]}`)),
+    );
     if (!isNeeded) await tryWith(lines.filter((each) => each !== line));
   }
   return lines.join('\n');

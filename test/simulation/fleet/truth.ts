@@ -53,16 +53,19 @@ export interface Spell extends Period {
  * A period in which all calls to a process fail, while its heartbeats and probes go on:
  * - `hung-in-wrapper`: the process hangs, and its wrapper does not.
  * - `500` and `503`: the process gives this status to everything but its probes.
+ * - `502`: the process passes on that no instance of the service that it calls works.
  * - `reset`: the process reads each call, and then closes the connection.
  * - `wrong-port`: the process does not listen on the port that it has registered.
  */
 export interface HiddenFault extends Period {
-  readonly kind: 'hung-in-wrapper' | '500' | '503' | 'reset' | 'wrong-port';
+  readonly kind: 'hung-in-wrapper' | '500' | '502' | '503' | 'reset' | 'wrong-port';
 }
 
-/** A program that calls every service by name, and reports its failures. */
+/** A program that calls by name, and reports its failures. */
 export interface Witness {
   readonly name: string;
+  /** The place of a process that calls only what its service calls. A witness without a place calls every service. */
+  readonly place?: Place;
   readonly host: string;
   readonly cuts: readonly Period[];
   /** When its process began. It is infinite while none runs. */
@@ -79,9 +82,12 @@ export interface Program {
   readonly isWrapped?: boolean;
   /** The status that the agent's file gives the check before its first probe. */
   readonly firstStatus?: string | undefined;
+  /** The program passes its probes, and gives this status to every call. */
+  readonly answers?: '500' | '503' | undefined;
 }
 
-export const isBad = ({ startMs, livesMs }: Program): boolean => startMs === Infinity || livesMs < Infinity;
+export const isBad = ({ startMs, livesMs, answers }: Program): boolean =>
+  startMs === Infinity || livesMs < Infinity || answers !== undefined;
 
 export const lasts = ({ untilMs }: Period): boolean => untilMs === Infinity;
 
@@ -118,6 +124,10 @@ export class Place {
 
   get hiddenFault(): HiddenFault | undefined {
     return this.hiddenFaults.find(({ untilMs }) => untilMs > this.#truth.nowMs);
+  }
+
+  get works(): boolean {
+    return this.answers && !this.hiddenFault;
   }
 
   has(...kinds: readonly SpellKind[]): boolean {

@@ -5,6 +5,7 @@ import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
 import { nextIdOf, registrationOf } from './registrations.ts';
 import type { Ending, HiddenFault, Place, Program } from './truth.ts';
+import { startCalls } from './witness.ts';
 
 /** The supervisor waits this long before it starts a program again that has crashed by itself. */
 const restartPauseMs = 4_000;
@@ -59,7 +60,7 @@ export class Unit {
 
   start(): void {
     if (this.#life || !this.isEnabled || !this.machine.isOn) return;
-    const { startMs, livesMs, isWrapped } = this.program;
+    const { startMs, livesMs, isWrapped, answers } = this.program;
     const registersWhenReady = this.place.service.health === 'heartbeats' && !isWrapped;
     const id = this.place.service.health === 'pods' ? this.#fleet.kubernetes.run(this.place) : nextIdOf(this.place);
     const life: Life = { ...this.machine.spawn(), id };
@@ -73,7 +74,9 @@ export class Unit {
     if (!registersWhenReady) void this.#register(life);
     after(startMs, () => {
       this.place.end('starting');
+      if (answers) this.failCalls(answers, Infinity);
       if (registersWhenReady) void this.#register(life);
+      if (this.place.service.calls) startCalls(this.#fleet, this, life);
       after(livesMs + 100, () => {
         this.die('crashed');
         this.#fleet.world.after(restartPauseMs, () => this.start());

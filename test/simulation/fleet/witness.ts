@@ -3,7 +3,8 @@ import type { SimulatedProcess } from '../process.ts';
 import { CallerByName } from './caller-by-name.ts';
 import { choiceIn } from './callers.ts';
 import type { Fleet } from './fleet.ts';
-import type { Machine } from './machine.ts';
+import type { ClientProcess, Machine } from './machine.ts';
+import type { Unit } from './unit.ts';
 
 const callEveryMs = 1_000;
 
@@ -34,4 +35,33 @@ export function startWitness(fleet: Fleet, machine: Machine, judgesCalls: boolea
   fleet.every(callEveryMs, () => {
     if (machine.isOn && !running?.isAlive) running = start();
   });
+}
+
+/** Lets a ready process call the service that its own service calls, and report in the name of its own service. */
+export function startCalls(fleet: Fleet, unit: Unit, { process, client }: ClientProcess): void {
+  const { truth, day } = fleet;
+  const { place, machine } = unit;
+  const { name, calls, callEveryMs: everyMs } = place.service;
+  const service = day.services.find(({ label }) => label === calls);
+  if (!service) return;
+  const witness = { name, place, host: machine.name, cuts: machine.cuts, sinceMs: truth.nowMs };
+  truth.witnesses.push(witness);
+  process.whenDead(() => {
+    witness.sinceMs = Infinity;
+  });
+  const view = client.follow({ services: [service.name], environment: service.environment });
+  const caller = new CallerByName(fleet, { service, machine }, view, {
+    reporter: reporterOf(client, name),
+    judgesCalls: false,
+    methods: everyMs > callEveryMs ? ['GET'] : undefined,
+  });
+  const call = () => {
+    process.clock.after(everyMs, call);
+    const choice = choiceIn(view, service.name);
+    if (choice) caller.call(choice);
+    const isServed = !truth.isWalled(machine.name) && truth.placesOf(calls).some(({ works }) => works);
+    if (!isServed) unit.failCalls('502', Infinity);
+    else if (place.hiddenFault?.kind === '502') place.hiddenFault.untilMs = truth.nowMs;
+  };
+  process.clock.after(callEveryMs, call);
 }

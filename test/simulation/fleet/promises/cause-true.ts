@@ -8,6 +8,7 @@ import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';
 import { msOfTimestamp, type Reports } from '../reports.ts';
 import { deaths, isBad, type Place, type SpellKind, silences } from '../truth.ts';
+import { CallsExplained } from './calls-explained.ts';
 
 /** A process that is new can be the reason for these. */
 const ofProcess: readonly SpellKind[] = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung'];
@@ -33,18 +34,22 @@ function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly Spe
 export class CauseTrue {
   readonly #fleet: Fleet;
   readonly #service: Service;
+  readonly #calls: CallsExplained;
 
   constructor(fleet: Fleet, service: Service) {
     this.#fleet = fleet;
     this.#service = service;
+    this.#calls = new CallsExplained(fleet, service);
   }
 
-  judge(capacity: Capacity, { why, verdict }: Reports): void {
+  judge(capacity: Capacity, reports: Reports): void {
+    const { why, verdict } = reports;
     const { story, truth } = this.#fleet;
     const { label } = this.#service;
     const { cause, began_at, ended_at, summary, facts, leaders = [] } = why;
     const fromMs = began_at ? msOfTimestamp(began_at) : 0;
-    if (cause) {
+    const ofCalls = this.#calls.judge(reports);
+    if (cause && !ofCalls.includes(cause)) {
       const isTrue =
         this.#isTrue(cause, fromMs) || (/likely|cannot show/.test(summary) && this.#isFairGuess(cause, fromMs));
       story.expect(`5-false-${cause}`, isTrue, `why gives "${cause}" as the cause for ${label}, which it was not`);
@@ -95,8 +100,9 @@ export class CauseTrue {
     const isStated = summary.includes('out of memory');
     for (const sentence of summary.split('. ').filter((each) => each.includes('out of memory'))) {
       // A remark on an earlier failure has its own time.
-      const [, at] = /^At (\S+Z),/.exec(sentence) ?? [];
-      const sinceMs = at ? msOfTimestamp(at) : fromMs;
+      const [, at] = /^(?:At|Most recently at) (\S+Z),/.exec(sentence) ?? [];
+      const lostMs = Math.min(fromMs, ...places.map((place) => place.unbrokenSinceMs(deaths)));
+      const sinceMs = at ? msOfTimestamp(at) : lostMs;
       const isTrue = this.#befell([...places, ...truth.placesOf(needs)], ['memory'], sinceMs);
       story.expect('5-false-memory', isTrue, `why explains ${label} with a lack of memory, which did not happen`);
     }
@@ -106,13 +112,13 @@ export class CauseTrue {
   }
 
   /** Returns the places that do not serve, and that neither an operator has removed nor a newer place has replaced. */
-  #missed({ out, failed, broken, replaced }: Capacity): readonly Place[] {
+  #missed({ out, failed, broken, replaced, unreplaced }: Capacity): readonly Place[] {
     const { truth } = this.#fleet;
     const isListed = this.#service.health !== 'heartbeats';
     const isUnready = (place: Place) =>
       isListed && tracesAt(truth, place, truth.nowMs).every((kind) => kind === 'starting' || kind === 'broken');
     const isDrained = (place: Place) => place.answers && !place.has(...silences);
-    const lost = replaced > 0 ? broken : [...failed, ...broken];
+    const lost = [...(replaced > 0 ? [] : failed), ...unreplaced, ...broken];
     return out.filter((place) => lost.includes(place) || isUnready(place) || isDrained(place));
   }
 

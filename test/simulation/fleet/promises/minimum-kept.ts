@@ -2,6 +2,7 @@
 
 import { checkPace, isKnown } from '../bounds.ts';
 import type { Fleet } from '../fleet.ts';
+import { Hearing } from '../hearing.ts';
 import type { Stop } from '../operators.ts';
 import { deaths, type Place, type Program, silences } from '../truth.ts';
 
@@ -23,17 +24,20 @@ export class MinimumKept {
   }
 
   /** Judges a guarded restart that is about to stop the process of a place. */
-  judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed }: Stop): void {
+  judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed, followsFailedRestart }: Stop): void {
     const { truth, story } = this.#fleet;
     const { label, minUp } = place.service;
     this.#stoppedAtMs.set(place, truth.nowMs);
     const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
-    const isRepair = wasDrained || (hadFailed && (!place.answers || hasFailedProbes));
+    const isRepair = wasDrained || (hadFailed && !followsFailedRestart && (!place.answers || hasFailedProbes));
     // A process that fails only with its dependency lives, and would answer again.
-    const lives = !place.has(...deaths.filter((each) => each !== 'dependency'));
+    const failsByItself = place.hiddenFault !== undefined && place.hiddenFault.kind !== '502';
+    const lives = !place.has(...deaths.filter((each) => each !== 'dependency')) && !failsByItself;
     if (minUp === 0 || !lives || isRepair) return;
     const places = truth.placesOf(label);
-    const others = places.filter((each) => each !== place && (each.answers || this.#isExcused(each))).length;
+    const reported = new Hearing(this.#fleet, place.service).failing();
+    const counts = (each: Place) => (each.answers && !reported.includes(each)) || this.#isExcused(each);
+    const others = places.filter((each) => each !== place && counts(each)).length;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
     story.expect(isReboot ? '3-reboot-below-minimum' : '3-restart-below-minimum', others >= minUp, stop);
     if (!program || (program.startMs < Infinity && program.livesMs >= Math.max(proofMs, stayUpMs))) return;
@@ -45,6 +49,7 @@ export class MinimumKept {
   }
 
   #isExcused(place: Place): boolean {
+    if (place.answers) return false;
     const diedMs = place.unbrokenSinceMs(deaths);
     const isUnplanned = diedMs > (this.#stoppedAtMs.get(place) ?? -1);
     return place.firstAnswerMs <= diedMs && isUnplanned && !isKnown(this.#fleet.truth, place, deaths);

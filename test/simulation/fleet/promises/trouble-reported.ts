@@ -49,6 +49,7 @@ export class TroubleReported {
     const reads = `${this.#service.label} reads "${verdict?.state}"`;
     this.#past.set(look, { trouble, isWhole });
     this.#judgeCount(capacity, reports);
+    this.#judgeMention(capacity, reports);
     if (trouble) {
       const isReported =
         problem !== undefined && row !== undefined && (trouble !== 'outage' || problem.state === 'down');
@@ -85,6 +86,29 @@ export class TroubleReported {
       why.summary,
     );
     if (stated > 0) story.expect('4-loss-untold', isTold, `${states}, and the sentences of why omit that`);
+  }
+
+  /** `status` must show a large loss, and several failures, even without an alarm. */
+  #judgeMention({ places, serving, changing, usual, unreplaced }: Capacity, { row, lines, status }: Reports): void {
+    const { story } = this.#fleet;
+    const { label, name } = this.#service;
+    const most = serving.length + changing.length;
+    if (unreplaced.length >= severalCrashes) {
+      const failures = `${unreplaced.length} instances of ${label} have failed`;
+      story.expect('4-failures-unshown', row !== undefined || lines.length > 0, `status omits that ${failures}`);
+    }
+    // A service that has run for less than an hour, and whose processes have all stopped cleanly, is a finished job.
+    const isFinished = places.every((place) => place.has('stopped') || place.firstAnswerMs === Infinity);
+    if (most * 2 >= usual.least || isFinished) return;
+    const isCounted = lines.some((each) => /: (\d+ of \d+ instances|its only instance)/.test(each));
+    // A drain has a line of its own, for its instance or for its node.
+    const isDrained = (place: Place) => serving.includes(place) || changing.includes(place) || place.has('drain');
+    const isShown = isCounted || (places.every(isDrained) && /drain|maintenance/.test(status));
+    story.expect(
+      '4-large-loss-unshown',
+      isShown,
+      `status omits that at most ${most} of ${usual.least} instances of ${name} serve`,
+    );
   }
 
   /** @param alerts the alerts at each look */

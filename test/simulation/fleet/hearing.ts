@@ -1,0 +1,103 @@
+/** Says what the registry must have heard from the callers of a service, and what it may have heard. */
+
+import { reconnectMs, tracesAt } from './bounds.ts';
+import type { Service } from './day.ts';
+import type { Fleet } from './fleet.ts';
+import { deaths, type Period, type Place, type Witness } from './truth.ts';
+
+/** An alarm must begin within the first time after the first failed call, and end within the second after the repair. */
+const raisedMs = 30_000;
+const endedMs = 60_000;
+
+/** A caller of the fleet tries each instance within this time, unless it calls seldom. */
+const roundMs = 3_000;
+
+/** A caller that calls seldom raises the alarm with its fifth failure at one instance, and two reports. */
+const seldomRounds = 6;
+
+export class Hearing {
+  readonly #fleet: Fleet;
+  readonly #service: Service;
+
+  constructor(fleet: Fleet, service: Service) {
+    this.#fleet = fleet;
+    this.#service = service;
+  }
+
+  get places(): Place[] {
+    return this.#fleet.truth.placesOf(this.#service.label);
+  }
+
+  /** Returns the places whose hidden fault the registry must know from one of these witnesses. */
+  failing(witnesses = this.#witnesses): Place[] {
+    const heard = witnesses.filter((each) => this.#isHeard(each) && !this.maySeemCutOff(each));
+    const isReported = (place: Place, dueMs: number) =>
+      place.hiddenFaults.some((each) => this.#hasLasted(each, dueMs)) && this.isSteady(place, dueMs);
+    return this.places.filter((place) => heard.some((each) => isReported(place, this.#dueMsOf(each))));
+  }
+
+  /** Returns the witnesses whose firewall the registry must know. */
+  walled(): Witness[] {
+    const due = this.#fleet.truth.firewalls.filter((each) => this.#hasLasted(each, this.#dueMsOf()));
+    if (!this.places.some((place) => this.isSteady(place))) return [];
+    return this.#witnesses.filter(
+      (each) => !each.place && this.#isHeard(each) && due.some(({ host }) => host === each.host),
+    );
+  }
+
+  /** Whether the registry has had no reason to keep calls away from the place. */
+  isSteady(place: Place, fromMs = this.#dueMsOf()): boolean {
+    return tracesAt(this.#fleet.truth, place, fromMs).length === 0;
+  }
+
+  mayBeReported(places = this.places): boolean {
+    return this.#witnesses.some((each) => places.some((place) => this.mayHaveFailed(place, each)));
+  }
+
+  mayHaveFailed(place: Place, witness: Witness): boolean {
+    const { truth } = this.#fleet;
+    const fromMs = truth.nowMs - endedMs - this.#delayMsOf(witness);
+    const formerAddresses = [...truth.addresses.values()].filter((each) => each.host === place.host).slice(0, -1);
+    const faults = [...place.hiddenFaults, ...formerAddresses, ...place.since(fromMs, [...deaths, 'moved'])];
+    return truth.isWalled(witness.host, fromMs) || faults.some(({ untilMs }) => untilMs > fromMs);
+  }
+
+  /** A caller cannot tell its own firewall from several services that have no working instance. */
+  maySeemCutOff(witness: Witness): boolean {
+    if (witness.place) return false;
+    return this.holdsForSeveralServices((place) => this.mayHaveFailed(place, witness) || !this.isSteady(place));
+  }
+
+  holdsForSeveralServices(holds: (place: Place) => boolean): boolean {
+    const { day, truth } = this.#fleet;
+    return (
+      new Set(day.services.filter(({ label }) => truth.placesOf(label).every(holds)).map(({ name }) => name)).size > 1
+    );
+  }
+
+  get #witnesses(): Witness[] {
+    return this.#fleet.truth.witnesses.filter(({ place }) => !place || place.service.calls === this.#service.label);
+  }
+
+  /** The registry must know of the calls that have failed since this time. */
+  #dueMsOf(witness?: Witness): number {
+    return this.#fleet.truth.nowMs - raisedMs - roundMs - this.#delayMsOf(witness);
+  }
+
+  #delayMsOf(witness?: Witness): number {
+    const everyMs = witness?.place?.service.callEveryMs ?? 0;
+    return everyMs > roundMs ? seldomRounds * everyMs * this.places.length : 0;
+  }
+
+  /** Whether the witness has run, and has reached the members, for long enough. */
+  #isHeard(witness: Witness): boolean {
+    const { sinceMs, cuts, place } = witness;
+    const dueMs = this.#dueMsOf(witness);
+    const gaps = [...cuts, ...this.#fleet.truth.outages, ...(place?.since(0, ['hung']) ?? [])];
+    return sinceMs < dueMs && gaps.every(({ untilMs }) => untilMs + reconnectMs < dueMs);
+  }
+
+  #hasLasted({ fromMs, untilMs }: Period, dueMs: number): boolean {
+    return fromMs <= dueMs && untilMs > this.#fleet.truth.nowMs;
+  }
+}

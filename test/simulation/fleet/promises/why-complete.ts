@@ -1,0 +1,198 @@
+/** A part of promise 4: whatever another report says about a service, its instances or their nodes, `why` says too. */
+
+import type { Capacity } from '../capacity.ts';
+import type { Service } from '../day.ts';
+import type { Fleet } from '../fleet.ts';
+import { isAbout, type Reports } from '../reports.ts';
+import type { Place } from '../truth.ts';
+
+/** Something that a report says, and the words that `why` must then have. */
+interface Statement {
+  readonly report: string;
+  readonly text: string;
+  readonly words: readonly (string | RegExp)[];
+}
+
+/** The entry of a service in the result of the tool `cluster_status`. */
+interface ToolProblem {
+  readonly service: string;
+  readonly facts?: string;
+  readonly failing_calls?: string;
+  readonly shortage?: string;
+  readonly advice_for_operator?: string;
+}
+
+const drained = /drain|maintenance/;
+
+const wordsOfNodes: Readonly<Record<string, string | RegExp>> = {
+  heartbeats: /heartbeat|fell silent|mass silence/,
+  services: 'all its services fail',
+};
+
+/** Judges the answers of `why` on one service. */
+export class WhyComplete {
+  readonly #fleet: Fleet;
+  readonly #service: Service;
+  /** What `why` has omitted at the previous look. */
+  #omitted: readonly string[] = [];
+
+  constructor(fleet: Fleet, service: Service) {
+    this.#fleet = fleet;
+    this.#service = service;
+  }
+
+  /** The state can change between the two requests of one look, so an omission counts when the next look repeats it. */
+  judge(capacity: Capacity, reports: Reports): void {
+    const summary = plain(reports.why.summary);
+    const has = (words: string | RegExp) =>
+      typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary);
+    const before = this.#omitted;
+    const omitted: string[] = [];
+    for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
+      const isSaid = words.every(has);
+      if (!isSaid) omitted.push(plain(text));
+      const message = `why omits for ${this.#service.label} what ${report} says: ${text}`;
+      this.#fleet.story.expect('4-why-incomplete', isSaid || !before.includes(plain(text)), message);
+    }
+    this.#omitted = omitted;
+  }
+
+  #statementsIn(capacity: Capacity, reports: Reports): Statement[] {
+    const { row, lines } = reports;
+    return [
+      ...statementsOfRow(row),
+      ...lines.flatMap((line) =>
+        /^\S+ .*(has been|is) drained( for|\.| by| \()/.test(line) && !line.includes('serving')
+          ? []
+          : statementsOf('status', line),
+      ),
+      ...this.#ofOverview(capacity, reports),
+      ...this.#ofHosts(capacity, reports),
+      ...this.#ofTool(reports),
+    ];
+  }
+
+  #ofOverview({ places }: Capacity, { overview }: Reports): Statement[] {
+    const { name } = this.#service;
+    const report = 'the overview';
+    const { problems, drained_instances = [] } = overview;
+    const own = problems.find(({ service }) => service === name);
+    const placeOf = (id: string) => places.find(({ ids }) => ids.includes(id));
+    const notes = [overview.service_notes, overview.vanished_services, overview.minimum_notes].flatMap(
+      (all = []) => all,
+    );
+    const ids = [
+      ...(own?.affected ?? []),
+      ...(own?.verdict?.vacancies ?? []).flatMap(({ count, instance }) => (count === 1 && instance) || []),
+    ];
+    const called = problems.filter(({ verdict }) => verdict?.failing_calls?.callers.includes(name));
+    const isListed = places.some(({ works, spells }) => works && [...spells].every(({ kind }) => kind === 'starting'));
+    return [
+      ...(own?.facts ?? []).flatMap(({ text }) => statementsOf(report, text)),
+      ...notes.filter((note) => this.#isOwn(note)).flatMap(({ text }) => statementsOf(report, text)),
+      ...ids.flatMap((id) => {
+        const place = placeOf(id);
+        return place ? { report, text: `${id} is affected`, words: [namesOf(place)] } : [];
+      }),
+      ...drained_instances.flatMap(({ id, label, reason = '' }) => {
+        const place = placeOf(id);
+        return place ? { report, text: `${label} is drained`, words: [namesOf(place), drained, reason] } : [];
+      }),
+      ...(isListed ? called : []).map(({ service }) => ({
+        report,
+        text: `calls to ${service} fail`,
+        words: [`from ${name} to ${service}`],
+      })),
+    ];
+  }
+
+  /** Only the truth says on which nodes the service runs. */
+  #ofHosts({ places, serving, unreplaced }: Capacity, { overview }: Reports): Statement[] {
+    const { name, label, isHosted } = this.#service;
+    const report = 'the overview';
+    const { node_problems = [], drained_nodes = [], silences = [] } = overview;
+    const isDrained = (place: Place) => place.answers && place.has('drain');
+    const own = isHosted
+      ? places.filter((each) => serving.includes(each) || unreplaced.includes(each) || isDrained(each))
+      : [];
+    const isOwn = ({ node }: { readonly node: string }) => own.some(({ host }) => host === node);
+    // A silence does not say in which environment a service has fallen silent.
+    const isAlone = !this.#fleet.day.services.some((each) => each.name === name && each.label !== label);
+    return [
+      ...node_problems.filter(isOwn).map(({ node, kind }) => ({
+        report,
+        text: `the node ${node} has the problem "${kind}"`,
+        words: [nameOrMore(node), wordsOfNodes[kind] ?? kind],
+      })),
+      ...drained_nodes
+        .filter(isOwn)
+        .map(({ node }) => ({ report, text: `the node ${node} is drained`, words: [nameOrMore(node), drained] })),
+      ...silences
+        .filter(({ services }) => isAlone && services.includes(name))
+        .flatMap(({ text }) => statementsOf(report, text)),
+    ];
+  }
+
+  #ofTool({ tool }: Reports): Statement[] {
+    const { name } = this.#service;
+    const own = (tool.problems as readonly ToolProblem[]).find(({ service }) => service === name);
+    const notes = [tool.service_notes, tool.vanished_services, tool.minimum_notes].flat() as (string | undefined)[];
+    const isOwn = (note = '') =>
+      isAbout(name, note) &&
+      this.#isOwn({ service: name, environment: /^[^:,]* in (production|staging)/.exec(note)?.[1] });
+    const texts = [
+      own?.facts,
+      own?.failing_calls,
+      own?.shortage?.split(':')[0],
+      own?.advice_for_operator,
+      ...notes.filter(isOwn),
+    ];
+    // The tool cuts a long text in the middle of a sentence.
+    return texts.flatMap((text = '') => statementsOf('the tool for AI agents', text.replace(/(…|\.\.\.)$/, '')));
+  }
+
+  #isOwn({ service, environment }: { readonly service: string; readonly environment?: string | undefined }): boolean {
+    const own = this.#service;
+    return service === own.name && (!environment || !own.environment || environment === own.environment);
+  }
+}
+
+/** The numbers of calls grow with each report of a caller. */
+function plain(text: string): string {
+  return text.toLowerCase().replace(/\d+ of \d+ calls?/g, 'calls');
+}
+
+/** Returns a statement for each sentence, without the name of the service before a colon. */
+function statementsOf(report: string, text: string): Statement[] {
+  const sentences = text.replace(/^\w+( is no longer running)?( in \w+)?: /, '').split(/\.(?: |$)/);
+  return sentences.filter(Boolean).map((sentence) => ({ report, text: sentence, words: [wordsOf(sentence)] }));
+}
+
+/** A verdict such as "down" needs no count if nothing serves and nothing is usual. */
+function wordsOf(sentence: string): string | RegExp {
+  const isNone = /^(0 instances are|its only instance is not) serving$/.test(sentence);
+  return isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence;
+}
+
+/** The column PROBLEM has words of its own for the state, the starts, one failure and the minimum. */
+function statementsOfRow(row: string | undefined): Statement[] {
+  const [, problem] = row?.split(' | ') ?? [];
+  const [state = '', ...parts] = problem?.split('; ') ?? [];
+  const ofPart = (part: string): Statement['words'] => {
+    const [, minimum] = /min_up is (\d+)/.exec(part) ?? [];
+    if (minimum) return [`needs ${minimum} instance`];
+    if (/not ready yet|^version /.test(part))
+      return [/not ready|not become ready|no result|crashed|failed|drain|maintenance/];
+    const [, label, reason = ''] = /^(\S+(?: on h\d)?) (?:crashed|failed|sent|has)[^(]*(?:\((.*)\))?$/.exec(part) ?? [];
+    return label ? [nameOrMore(/h\d.*/.exec(label)?.[0] ?? label), reason.replace('The container is ', '')] : [];
+  };
+  return [
+    { report: 'status', text: state, words: [state === 'failing calls' ? /calls .* failing/ : state] },
+    ...parts.map((part) => ({ report: 'status', text: part, words: ofPart(part) })),
+  ];
+}
+
+/** A long list of names ends with the number of the remaining ones. */
+const nameOrMore = (...names: readonly string[]): RegExp => new RegExp(`${names.join('|')}|and \\d+ more`);
+
+const namesOf = ({ host, ids }: Place): RegExp => nameOrMore(host, ...ids);
