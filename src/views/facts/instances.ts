@@ -126,8 +126,12 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
   return (yield* grouping(vacancies)).map((group) => {
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
     const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
+    const own = vacancies.filter(({ kind, of }) => kind === group.kind && of.fate === group.fate);
+    const named = group.instance
+      ? subjectOf(own.map(({ of }) => of.label ?? of.id).sort())
+      : `${group.count} instances`;
     const clause = [
-      (group.count > 1 || !failure) && vacancyText(group, 'instance'),
+      (group.count > 1 || !failure) && vacancyText(group, 'instance').replace(/^\d+ instances/, () => named),
       failure && `instance ${failureText(failure)}`,
     ]
       .filter(Boolean)
