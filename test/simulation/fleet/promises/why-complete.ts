@@ -168,8 +168,10 @@ function statementsOf(report: string, text: string): Statement[] {
   return sentences.filter(Boolean).map((sentence) => ({ report, text: sentence, words: [wordsOf(sentence)] }));
 }
 
-/** A verdict such as "down" needs no count if nothing serves and nothing is usual. */
+/** A verdict such as "down" needs no count if nothing serves. While calls fail, `why` counts the working instances. */
 function wordsOf(sentence: string): string | RegExp {
+  const [, usual] = /^\d+ of (\d+) instances \w+ serving$/.exec(sentence) ?? [];
+  if (usual) return new RegExp(`${sentence}| of ${usual} instances \\w+ working`);
   const isNone = /^(0 instances are|its only instance is not) serving$/.test(sentence);
   return isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence;
 }
