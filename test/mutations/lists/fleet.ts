@@ -132,7 +132,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/present.ts',
     search: '...texts.slice(0, ownEnd),',
     replacement: "...texts.slice(0, ownEnd).filter((text) => !text.includes(' needs ')),",
-    caughtBy: [{ ...stories, named: 'minimum-with-warnings.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'minimum-with-warnings' }],
   },
   {
     problem: null,
@@ -140,7 +140,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/mentions.ts',
     search: '2 * serving < served_before &&',
     replacement: 'false &&',
-    caughtBy: [{ ...stories, named: 'mistyped-stop.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'mistyped-stop' }],
   },
   {
     problem: null,
@@ -148,7 +148,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/mentions.ts',
     search: 'failures >= severalFailures',
     replacement: 'false',
-    caughtBy: [{ ...stories, named: 'crashes-after-scale-out.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'crashes-after-scale-out' }],
   },
   {
     problem: null,
@@ -156,7 +156,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/present.ts',
     search: 'own.findLast((fact) => fact.path)',
     replacement: 'own.find((fact) => fact.path)',
-    caughtBy: [{ ...stories, named: 'hanging-dependency.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'hanging-dependency' }],
   },
   {
     problem: null,
@@ -164,7 +164,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/present.ts',
     search: 'survivors.length > 0 ? undefined',
     replacement: 'false ? undefined',
-    caughtBy: [{ ...stories, named: 'firewall-in-chain.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'firewall-in-chain' }],
   },
   {
     problem: null,
@@ -172,7 +172,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/present.ts',
     search: '&& !hasSurvivor)',
     replacement: '&& false)',
-    caughtBy: [{ ...stories, named: 'release-fails-its-calls.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'release-fails-its-calls' }],
   },
   {
     problem: null,
@@ -180,7 +180,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/cli/drain/purpose.ts',
     search: 'if (this.#found.isInUse && hasRoom(',
     replacement: 'if (false && hasRoom(',
-    caughtBy: [{ ...stories, named: 'release-fails-its-calls.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'release-fails-its-calls' }],
   },
   {
     problem: null,
@@ -188,7 +188,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/cli/drain/purpose.ts',
     search: 'await report.leftDrained()',
     replacement: 'undefined',
-    caughtBy: [{ ...stories, named: 'repeated-job.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'repeated-job' }],
   },
   {
     problem: null,
@@ -196,6 +196,6 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/roster/next.ts',
     search: 'roster.relapses.length > 0 && hasTwin(roster, arrival)',
     replacement: 'false',
-    caughtBy: [{ ...stories, named: 'old-id-passes-probe.txt keeps the promises' }],
+    caughtBy: [{ ...stories, named: 'old-id-passes-probe' }],
   },
 ];
