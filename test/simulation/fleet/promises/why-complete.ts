@@ -157,9 +157,12 @@ export class WhyComplete {
   }
 }
 
-/** The numbers of calls grow with each report of a caller. */
+/** The numbers of calls grow with each report of a caller, and `status` shows times in the local zone. */
 function plain(text: string): string {
-  return text.toLowerCase().replace(/\d+ of \d+ calls?/g, 'calls');
+  return text
+    .replace(/\d{4}-\d\d-\d\d[T ][\d:]{8}(\.\d+)?Z?/g, 'time')
+    .toLowerCase()
+    .replace(/\d+ of \d+ calls?/g, 'calls');
 }
 
 /** Returns a statement for each sentence, without the name of the service before a colon. */
