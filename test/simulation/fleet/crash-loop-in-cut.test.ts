@@ -26,16 +26,16 @@ test('why names the mass silence only for the heartbeats that the cut has stoppe
   const cutMs = events.find(({ verb }) => verb === 'cut')?.atMs ?? 0;
   const truths = new Set<boolean>();
   for (const entry of entries) {
-    const [, seconds] = entry.match(/because instance \S+ sent no heartbeat after (\d+)s/) ?? [];
+    const [, seconds] = entry.match(/\. Instances? [^.]* sent no heartbeat after (\d+)s/) ?? [];
     if (seconds === undefined) continue;
     const isOfCut = Number(seconds) * 1_000 <= cutMs;
     truths.add(isOfCut);
-    expect(entry.includes('had recorded a mass silence'), entry).toBe(isOfCut);
+    expect(entry.includes(isOfCut ? 'mass silence' : 'A mass silence began'), entry).toBe(isOfCut);
   }
   expect(truths).toEqual(new Set([true, false]));
 });
 
 test('why does not blame the dependency for the probes that the same cut has stopped', () => {
-  const lines = text.matchAll(/\[(\w+)\] web .*?because the http check [^"]*"No connection/g);
+  const lines = text.matchAll(/\[(\w+)\] web .*?The http check [^"]*"No connection/g);
   expect(new Set(Array.from(lines, ([, cause]) => cause))).toEqual(new Set(['check']));
 });

@@ -54,18 +54,21 @@ export class Hearing {
     return this.#witnesses.some((each) => places.some((place) => this.mayHaveFailed(place, each)));
   }
 
-  mayHaveFailed(place: Place, witness: Witness): boolean {
+  mayHaveFailed(place: Place, witness: Witness, hidden = place.hiddenFaults): boolean {
     const { truth } = this.#fleet;
     const fromMs = truth.nowMs - endedMs - this.#delayMsOf(witness);
     const formerAddresses = [...truth.addresses.values()].filter((each) => each.host === place.host).slice(0, -1);
-    const faults = [...place.hiddenFaults, ...formerAddresses, ...place.since(fromMs, [...deaths, 'moved'])];
+    const faults = [...hidden, ...formerAddresses, ...place.since(fromMs, [...deaths, 'moved'])];
     return truth.isWalled(witness.host, fromMs) || faults.some(({ untilMs }) => untilMs > fromMs);
   }
 
-  /** A caller cannot tell its own firewall from several services that have no working instance. */
+  /** A caller cannot tell its own firewall from several services to which no connection can be made. */
   maySeemCutOff(witness: Witness): boolean {
     if (witness.place) return false;
-    return this.holdsForSeveralServices((place) => this.mayHaveFailed(place, witness) || !this.isSteady(place));
+    const closed = (place: Place) => place.hiddenFaults.filter(({ kind }) => kind === 'wrong-port');
+    return this.holdsForSeveralServices(
+      (place) => this.mayHaveFailed(place, witness, closed(place)) || !this.isSteady(place),
+    );
   }
 
   holdsForSeveralServices(holds: (place: Place) => boolean): boolean {

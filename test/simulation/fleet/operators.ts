@@ -184,7 +184,7 @@ export class Operators {
       place.service === stop.place.service &&
       place.spells.has(spell) &&
       place.has('broken') &&
-      place.since(spell.fromMs, ['broken']).length === 1;
+      place.since(spell.fromMs, ['starting']).length === 0;
     this.onStop({
       ...stop,
       followsFailedRestart: left.some(isBlocking),

@@ -148,7 +148,9 @@ export class WhyComplete {
       ...notes.filter(isOwn),
     ];
     // The tool cuts a long text in the middle of a sentence.
-    return texts.flatMap((text = '') => statementsOf('the tool for AI agents', text.replace(/(…|\.\.\.)$/, '')));
+    return texts.flatMap((text = '') =>
+      statementsOf('the tool for AI agents', text.replace(/(^|\. )((?!\. ).)*(…|\.\.\.)$/, '')),
+    );
   }
 
   #isOwn({ service, environment }: { readonly service: string; readonly environment?: string | undefined }): boolean {
