@@ -9,6 +9,8 @@ import type { Place } from '../truth.ts';
 /** A survivor proves something only when it has worked for this long. */
 const clearlyMs = 90_000;
 
+const passesOn = ({ hiddenFault }: Place): boolean => hiddenFault?.kind === '502';
+
 /** Judges the causes that `why` gives for the failing calls of one service. */
 export class CallsExplained {
   readonly #fleet: Fleet;
@@ -32,7 +34,7 @@ export class CallsExplained {
     const isOfCalls = verdict?.state === 'failing_calls';
     for (const { name } of known)
       story.expect('5-called-omitted', summary.includes(` to ${name} `), `why omits that calls to ${name} fail`);
-    if (deepest && isOfCalls && failing.length > 0 && this.#hearing.places.every((each) => this.#passesOn(each))) {
+    if (deepest && isOfCalls && this.#hearing.places.every((each) => failing.includes(each) && passesOn(each))) {
       const isLed = blamed !== undefined && !known.slice(0, -1).some(({ name }) => name === blamed);
       story.expect('5-deepest-omitted', isLed, `why leads from ${label} to ${blamed ?? 'nothing'}, not to ${deepest}`);
     }
@@ -85,10 +87,6 @@ export class CallsExplained {
 
   #calledBy({ calls }: Service): Service | undefined {
     return this.#fleet.day.services.find(({ label }) => label === calls);
-  }
-
-  #passesOn(place: Place): boolean {
-    return place.hiddenFault?.kind === '502' && this.#hearing.isSteady(place);
   }
 
   /** Whether the place has clearly answered all calls. */
