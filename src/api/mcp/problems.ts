@@ -1,3 +1,4 @@
+import { distinctFacts } from '../../model/causes/service-facts.ts';
 import type { Problem } from '../../model/overview.ts';
 import type { Consistency } from '../../model/service.ts';
 import { servingOf } from '../../model/verdict.ts';
@@ -8,6 +9,10 @@ import { cut, cutName, maxItems, type Result } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
 
 const maxNoteCharacters = 600;
+
+/** Each fact is cut by itself, so that long outputs of checks do not push out a release or a dependency. */
+const maxFactCharacters = 200;
+const maxFacts = 12;
 
 /**
  * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
@@ -47,12 +52,17 @@ function problemOf(problem: Problem, owner: string | undefined): Result {
   const omitted = dependents_total - dependents.length;
   const advice = problem.facts?.find(({ kind }) => kind === 'advice')?.text;
   // The silences have a field of their own, and `verdictBeside` has the failing calls.
-  const facts = problem.facts?.filter(({ kind }) => kind !== 'advice' && kind !== 'silence' && kind !== 'calls') ?? [];
+  const facts = distinctFacts(problem.facts ?? []).filter(({ kind }) => !['advice', 'silence', 'calls'].includes(kind));
   return {
     service,
     kind,
     ...verdictBeside(kind, problem.verdict),
-    ...(facts.length > 0 && { facts: cut(facts.map(({ text }) => text).join(' '), maxNoteCharacters) }),
+    ...(facts.length > 0 && {
+      facts: facts
+        .slice(0, maxFacts)
+        .map(({ text }) => cut(text, maxFactCharacters))
+        .join(' '),
+    }),
     since: since ?? undefined,
     owner: cutName(owner),
     instances,

@@ -1,6 +1,7 @@
 /** Shows verdicts in the terminal, with the words of `model/verdict.ts`. */
 
 import { unservedText } from '../../model/advice/unserved.ts';
+import { distinctFacts } from '../../model/causes/service-facts.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
@@ -8,11 +9,11 @@ import {
   countText,
   countWorking,
   failureText,
-  namesEnvironment,
   serves,
   shortageTexts,
   type Verdict,
   verdictIn,
+  verdictsOf,
   verdictText,
   workingText,
 } from '../../model/verdict.ts';
@@ -53,12 +54,17 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
 /** Returns a line with the count and the facts of a problem. The overview states silences in lines of their own. */
 export function factLine({ service, verdict, facts }: Problem): string | null {
   if (!verdict) return null;
+  const whereOf = ({ environment }: Verdict): string => (verdict.others && environment ? ` in ${environment}` : '');
+  if (facts) {
+    const texts = distinctFacts(facts).flatMap(({ kind, text }) => (kind === 'silence' ? [] : text));
+    return [`${service}${whereOf(verdict)}: ${workingText(verdict)}.`, ...texts].join(' ');
+  }
   // A member of an earlier release sends no facts.
-  const texts = facts
-    ? [`${workingText(verdict)}.`, ...facts.flatMap(({ kind, text }) => (kind === 'silence' ? [] : text))]
-    : [countText(verdict)?.concat('.'), verdict.failing_calls?.text].filter(Boolean);
-  const where = namesEnvironment(verdict) && verdict.environment ? ` in ${verdict.environment}` : '';
-  return texts.length > 0 ? `${service}${where}: ${texts.join(' ')}` : null;
+  const texts = verdictsOf(verdict).flatMap((each) => {
+    const text = [countText(each)?.concat('.'), each.failing_calls?.text].filter(Boolean).join(' ');
+    return text && each.needs_attention ? `${service}${whereOf(each)}: ${text}` : [];
+  });
+  return texts.join(' ') || null;
 }
 
 /** A note without an environment holds in every environment. */

@@ -40,3 +40,8 @@ export interface ServiceFact {
   /** The fact in sentences. It can contain text from clients, such as the output of a check. */
   readonly text: string;
 }
+
+/** Each environment has its own facts. A report on all of them states a fact that they share only once. */
+export function distinctFacts<Fact extends Pick<ServiceFact, 'text'>>(facts: readonly Fact[]): Fact[] {
+  return facts.filter((fact, at) => facts.findIndex(({ text }) => text === fact.text) === at);
+}

@@ -4,7 +4,7 @@
  */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
+import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import {
   type EnvironmentVerdict,
@@ -58,8 +58,7 @@ export class Facts {
       const where = each.environment ? `In ${each.environment}` : 'Without an environment';
       const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);
       if (isStated) own.unshift({ kind: 'environment', subject: service, text: `${where}, it is ${stateText(each)}.` });
-      for (const fact of own)
-        if (!all.some(({ text }) => text === fact.text)) all.push({ ...fact, environment: each.environment });
+      all.push(...distinctFacts(own).map((fact) => ({ ...fact, environment: each.environment })));
     }
     return all;
   }

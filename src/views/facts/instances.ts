@@ -41,6 +41,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<Found[]> {
     ...(yield* describingLosses(scene, losses, earlier)),
     ...(yield* describingForgotten(forgotten)),
     ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
+    ...(warned.size > maxReasons ? [factOfWarning('', [...warned.values()].slice(maxReasons).flat())] : []),
     ...factsOfRestarts(scene, [...losses, ...earlier]),
   ];
 }

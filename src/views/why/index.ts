@@ -10,6 +10,7 @@ import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import type { History } from '../../history/history.ts';
 import type { Explanation, Fact, WhyQuery } from '../../model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../model/causes/refused-heartbeats.ts';
+import { distinctFacts } from '../../model/causes/service-facts.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { servingText, verdictIn } from '../../model/verdict.ts';
@@ -128,7 +129,7 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
   }
   const focused = { ...(await reader.run(focusing(catalog, verdict, inquiry))), rosters: rosters.of(service) };
   const investigation = await investigate({ catalog, reader }, focused);
-  const facts = await reader.run(source.listing(service, verdict, investigation.past.events));
+  const facts = distinctFacts(await reader.run(source.listing(service, verdict, investigation.past.events)));
   const { outage, hasLater } = investigation;
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
   // A problem of the present is not explained by an outage that is over, unless the instances keep failing.

@@ -5,7 +5,7 @@ import { currentMs, hasMostlyFailed } from '../../model/causes/call-reports.ts';
 import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
 import { isServing } from '../../model/traffic.ts';
-import { hasCount, namesEnvironment, type Verdict, verdictText, workingText } from '../../model/verdict.ts';
+import { hasCount, type Verdict, verdictText, workingText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -65,8 +65,12 @@ export function* answeringPresent(
     return at < 0 ? facts.length : at;
   });
   const texts = facts.map(({ text }) => text);
+  const { service } = inquiry;
+  const calls = (yield* findingPastCalls(records, service, inquiry.environment)).map(
+    (each): Fact => ({ kind: 'effect', service, ...each }),
+  );
   const sentences = [
-    headlineOf(present, sinceMs),
+    headlineOf(present, sinceMs, facts.length + calls.length > 0),
     period && `It ${inquiry.environment ? period.replace(` in ${inquiry.environment} `, ' ') : period}`,
     ...texts.slice(0, ownEnd),
     account.summary,
@@ -76,10 +80,6 @@ export function* answeringPresent(
     ...texts.slice(othersEnd),
     ...sentencesOnLocks(present),
   ];
-  const { service } = inquiry;
-  const calls = (yield* findingPastCalls(records, service, inquiry.environment)).map(
-    (each): Fact => ({ kind: 'effect', service, ...each }),
-  );
   const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
   return {
     ...account,
@@ -109,19 +109,22 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
   return isState ? outage.begin?.atMs : undefined;
 }
 
-function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs: number | undefined): string {
+function headlineOf(
+  { verdict, inquiry, investigation }: Present,
+  sinceMs: number | undefined,
+  hasFacts: boolean,
+): string {
   const { service, environment } = inquiry;
   const { failing_calls } = verdict;
   const count = hasCount(verdict) ? workingText(verdict) : '';
-  const named = namesEnvironment(verdict) ? verdict.environment : environment;
+  const named = verdict.others && (verdict.state !== 'up' || count) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
     const direction = failing_calls?.callers.length ? 'to' : 'from';
     return `Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `: ${count}`}.`;
   }
   const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
-  const isCalm =
-    !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && facts.length === 0;
+  const isCalm = !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && !hasFacts;
   const calm = isCalm ? `, with no outage since ${timeOf(investigation.searchedMs)}` : '';
   return `${service} ${sinceMs ? `has been ${words} since ${timeOf(sinceMs)}` : `is ${words}${calm}`}${count && `: ${count}`}.`;
 }

@@ -111,8 +111,12 @@ export function sentencesOnSuspects(story: Story): string[] {
   const guesses = suspects.flatMap((suspect) => {
     const { cause, clause, against } = suspect;
     if (cause === 'dependency' && root) return sentencesOnDependency(story, root);
-    const subject =
-      cause === 'release' && isReleaseStated ? 'that release' : `${clause}, ${against ? 'but that' : 'which'}`;
+    const stated = facts.find(
+      ({ kind, subject }) => kind === 'dependency' && clause.includes(` dependency ${subject} `),
+    );
+    const known =
+      cause === 'release' ? isReleaseStated && 'that release' : stated?.subject.replace(/^/, 'the failure of ');
+    const subject = known || `${clause}, ${against ? 'but that' : 'which'}`;
     if (against) return sentence(`${subject} may not be the cause, because ${against}`);
     return sentence(`${subject} ${suspect === likely ? 'is the likely cause' : 'can also be the cause'}`);
   });

@@ -180,3 +180,9 @@ test.each([
   report('portal', outcomes, 2, address);
   expect(problems().sort()).toEqual(blamed.map((name) => `${name} failing_calls`));
 });
+
+test('why does not claim that there was no outage after all calls have failed', async () => {
+  report('shop', { 'stock-1': '500' });
+  world.calls.nowMs += 25_000;
+  expect((await whyOf(world, 'stock')).summary).toMatch(/^stock is up: /);
+});

@@ -84,7 +84,7 @@ test('a dependency is cleared by an instance that serves without it', async () =
   stage.wait(5);
   crash('ab');
   stage.wait(200);
-  await expectCleared('crash', /Its dependency db had gone down, .* because instance c kept serving/);
+  await expectCleared('crash', /db is down. The failure of db may not be the cause, because instance c kept serving/);
 });
 
 test('a dependency and a release can both be likely', async () => {

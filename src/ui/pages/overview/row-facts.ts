@@ -1,7 +1,7 @@
 /** Chooses the facts for the row of a problem, so that the overview states no fact twice. */
 
 import { unservedText } from '../../../model/advice/unserved.ts';
-import type { ServiceFact } from '../../../model/causes/service-facts.ts';
+import { distinctFacts, type ServiceFact } from '../../../model/causes/service-facts.ts';
 import type { Problem } from '../../../model/overview.ts';
 import { failureText } from '../../../model/verdict.ts';
 import { remarksOf } from '../problem-summary.ts';
@@ -20,7 +20,7 @@ export function rowFactsOf(problem: Problem, { services, nodes }: Rows): Record<
   const own: RowFact[] = [];
   const elsewhere = new Map<string, RowFact>();
   const isSilent = facts.some(({ kind }) => kind === 'silence');
-  for (const fact of facts) {
+  for (const fact of distinctFacts(facts)) {
     const { kind, subject, text } = fact;
     // The row ends with links to the dependents.
     if (kind === 'traffic' && verdict?.state === 'missing' && dependents.some((name) => text.includes(name))) continue;
