@@ -14,8 +14,8 @@ export const yamlUnder = (heading: string, page = 'kubernetes.md', position = 0)
   blockUnder('yaml', heading, page, position);
 
 /** Returns the lines of a shell block of kubernetes.md. */
-export const commandsUnder = (heading: string): string[] =>
-  blockUnder('sh', heading, 'kubernetes.md', 0).trim().split('\n');
+export const commandsUnder = (heading: string, position = 0): string[] =>
+  blockUnder('sh', heading, 'kubernetes.md', position).trim().split('\n');
 
 /** Moves the absolute paths of a container's script below the directory that stands for the container's root. */
 export const belowRoot = (script: string, root: string): string =>

@@ -81,6 +81,44 @@ test.skipIf(process.platform === 'win32').each(['a restore', 'a recovery'] as co
   },
 );
 
+const upgradeLoop = commandsUnder('Upgrade, or change the template', 1);
+
+describe.skipIf(process.platform === 'win32')('the loop for an upgrade', () => {
+  /**
+   * Runs the loop with a simulated clock and a simulated kubectl. After an eviction, the old pod is still ready for a
+   * minute. Then no pod exists for a minute, and the new pod gets `newStatus` after a further minute.
+   */
+  function runLoop(newStatus: 'True' | 'False', evictionCode = 0) {
+    const simulation = `
+      now=0
+      date() { echo $now; }
+      sleep() { now=$((now + 60)); [ $now -lt 3600 ] || exit 9; }
+      kubectl() {
+        if [ "$1" = create ]; then
+          cat >/dev/null; [ ${evictionCode} = 0 ] || return 1
+          echo $now >"$pod"; echo "$pod at $now"; return
+        fi
+        age=0; [ ! -e "$pod" ] || age=$((now - $(cat "$pod")))
+        case $age in 0) seen=old/True ;; 60) seen= ;; 120) seen=new/ ;; *) seen=new/${newStatus} ;; esac
+        case "$*" in *Ready*) echo "$seen" ;; *) echo "\${seen%/*}" ;; esac
+      }`;
+    const cwd = mkdtempSync(join(tmpdir(), 'manifest-loop-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    const script = [simulation, ...upgradeLoop].join('\n');
+    const { status, stdout, stderr } = spawnSync('sh', ['-c', script], { cwd, encoding: 'utf8' });
+    return [status, stdout + stderr];
+  }
+
+  test('evicts a pod only when the new pod before it is ready', () => {
+    expect(runLoop('True')).toEqual([0, 'manifest-2 at 0\nmanifest-1 at 180\nmanifest-0 at 360\n']);
+  });
+
+  test('stops at the first pod that does not become ready, or cannot be evicted', () => {
+    expect(runLoop('False')).toEqual([1, 'manifest-2 at 0\nStopped: manifest-2 is not ready after 10 minutes.\n']);
+    expect(runLoop('True', 1)).toEqual([1, 'Stopped: manifest-2 is not evicted after 10 minutes.\n']);
+  });
+});
+
 describe.skipIf(!helmPath)('the chart (needs helm)', () => {
   test('generates kubernetes.yaml', () => {
     const message = 'docs/kubernetes.yaml is out of date: run "npm run tool -- docs:kubernetes"';
@@ -174,6 +212,11 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     });
     expect([dns.metadata.name, dns.spec.type]).toEqual(['manifest-dns', undefined]);
     expect(dns.spec.ports).toMatchObject(['UDP', 'TCP'].map((protocol) => ({ port: 8600, protocol })));
+  });
+
+  test('prints the loop of the manual in its notes', () => {
+    const output = helm(['install', 'manifest', chartDirectory, '--namespace', 'default', '--dry-run=client']);
+    expect(output).toContain(upgradeLoop.map((line) => `  ${line}`).join('\n'));
   });
 
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
