@@ -66,8 +66,8 @@ spec:
       labels:
         app.kubernetes.io/name: manifest
     spec:
-      # This time must be longer than MANIFEST_SHUTDOWN_GRACE_MS.
-      terminationGracePeriodSeconds: 15
+      # This time must be longer than the preStop hook and MANIFEST_SHUTDOWN_GRACE_MS together.
+      terminationGracePeriodSeconds: 20
       # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
       shareProcessNamespace: true
       serviceAccountName: "manifest"
@@ -132,6 +132,10 @@ spec:
             - { name: rest, containerPort: 8500 }
             - { name: grpc, containerPort: 8502 }
             - { name: peer, containerPort: 8503 }
+          # A stopping member serves until the Service has dropped it. The action "sleep" would need Kubernetes 1.30.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           # A member reads its snapshot before it opens its ports.
           startupProbe:
             httpGet: { path: /livez, port: rest }

@@ -52,6 +52,8 @@ members:
     type: ClusterIP
     annotations: {}
     loadBalancerSourceRanges: []
+  # A stopping member keeps serving for this long. Raise it if your load balancer needs longer to drop a pod.
+  stopDelaySeconds: 5
   # The defaults are enough for 100,000 instances. Set no CPU limit, because a throttled leader loses its leadership.
   resources:
     # The memory request is the memory limit, unless you set it.

@@ -219,6 +219,28 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(output).toContain(upgradeLoop.map((line) => `  ${line}`).join('\n'));
   });
 
+  test('leads DNS queries to members that are not ready, through one Service for all and one for each', () => {
+    const services = ofKind(renderChart(valueSets.dns), 'Service').slice(1);
+    expect(services.map(({ metadata, spec }) => [metadata.name, spec.publishNotReadyAddresses, spec.selector])).toEqual(
+      [
+        ['manifest', undefined, { 'app.kubernetes.io/name': 'manifest' }],
+        ['manifest-dns', true, { 'app.kubernetes.io/name': 'manifest' }],
+        ...[0, 1, 2].map((i) => [`manifest-dns-${i}`, true, { 'statefulset.kubernetes.io/pod-name': `manifest-${i}` }]),
+      ],
+    );
+  });
+
+  test.each([
+    [{}, 5],
+    [{ stopDelaySeconds: null }, 5],
+    [{ stopDelaySeconds: 30 }, 30],
+  ])('delays the stop of a member with %j by %i s, and leaves time for a clean shutdown', (members, seconds) => {
+    const [{ spec }] = podsOf({ members });
+    expect(spec.containers[0].lifecycle).toEqual({ preStop: { exec: { command: ['sleep', `${seconds}`] } } });
+    const { shutdownGraceMs } = readOptions({ flags: {}, environment: {} });
+    expect(spec.terminationGracePeriodSeconds).toBeGreaterThan(seconds + shutdownGraceMs / 1_000);
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([

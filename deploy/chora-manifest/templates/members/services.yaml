@@ -21,11 +21,25 @@ spec:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
 {{- with get (.Values.members.env | default dict) "MANIFEST_DNS_PORT" }}
+{{- $ports := list (dict "name" "dns-udp" "port" (int .) "protocol" "UDP") (dict "name" "dns-tcp" "port" (int .) "protocol" "TCP") }}
 ---
 # DNS has its own Service, because it has no tokens and so usually needs narrower access than the other ports.
 {{ include "manifest.serviceHead" (list $ (printf "%s-dns" $.Release.Name) $.Values.members.dnsService) }}
-  ports:
-    - { name: dns-udp, port: {{ int . }}, protocol: UDP }
-    - { name: dns-tcp, port: {{ int . }}, protocol: TCP }
+  # Without a majority, no member is ready, but each member still answers from its own state.
+  publishNotReadyAddresses: true
+  ports: {{ toJson $ports }}
+{{- range until (int $.Values.members.replicas) }}
+---
+# With one address for each member, a resolver can skip a member that is starting or stopping.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $.Release.Name }}-dns-{{ . }}
+  namespace: {{ quote $.Release.Namespace }}
+spec:
+  publishNotReadyAddresses: true
+  selector: { statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-{{ . }} }
+  ports: {{ toJson $ports }}
+{{- end }}
 {{- end }}
 {{- end }}

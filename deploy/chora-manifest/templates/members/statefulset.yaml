@@ -1,6 +1,8 @@
 {{- if .Values.members.enabled }}
 {{- $name := .Release.Name }}
 {{- $members := .Values.members }}
+{{- /* "helm upgrade --reuse-values" leaves out the defaults that an earlier chart did not have. */}}
+{{- $stopDelay := dig "stopDelaySeconds" 5 $members | int }}
 {{- $peers := list }}
 {{- range until (int $members.replicas) }}
 {{- $peers = append $peers (printf "%s-%d=%s-%d.$(DOMAIN):8503" $name . $name .) }}
@@ -35,8 +37,8 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      # This time must be longer than MANIFEST_SHUTDOWN_GRACE_MS.
-      terminationGracePeriodSeconds: 15
+      # This time must be longer than the preStop hook and MANIFEST_SHUTDOWN_GRACE_MS together.
+      terminationGracePeriodSeconds: {{ add $stopDelay 15 }}
       # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
       shareProcessNamespace: true
       serviceAccountName: {{ quote $name }}
@@ -134,6 +136,10 @@ spec:
             - { name: rest, containerPort: 8500 }
             - { name: grpc, containerPort: 8502 }
             - { name: peer, containerPort: 8503 }
+          # A stopping member serves until the Service has dropped it. The action "sleep" would need Kubernetes 1.30.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, {{ quote $stopDelay }}] }
           # A member reads its snapshot before it opens its ports.
           startupProbe:
             httpGet: { path: /livez, port: rest }
