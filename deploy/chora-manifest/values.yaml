@@ -81,7 +81,8 @@ members:
   # These are further volumes and their mounts, in the format of a pod, for example for your own certificate.
   extraVolumes: []
   extraVolumeMounts: []
-  # A restore needs an init container.
+  # A restore needs an init container. By default, it gets the image, the mounts and the resources of a member.
+  # A sidecar, which has a restartPolicy, gets no resources by default.
   initContainers: []
 
 sync:

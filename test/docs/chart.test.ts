@@ -241,6 +241,30 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(spec.terminationGracePeriodSeconds).toBeGreaterThan(seconds + shutdownGraceMs / 1_000);
   });
 
+  test('gives an init container the resources of a member, unless it has its own or is a sidecar', () => {
+    const own = { limits: { memory: '64Mi' } };
+    const initContainers = [
+      ...valueSets['a restore'].members.initContainers,
+      { name: 'small', resources: own },
+      { name: 'sidecar', restartPolicy: 'Always' },
+    ];
+    const [{ spec }] = podsOf({ members: { initContainers } });
+    const resources = spec.initContainers.map((container: { resources?: object }) => container.resources);
+    expect(resources).toEqual([spec.containers[0].resources, own, undefined]);
+    expect(spec.initContainers[0].env).toEqual([{ name: 'NODE_OPTIONS', value: '--max-old-space-size=1536' }]);
+  });
+
+  test('has no claim that the steps for a lost node leave behind', () => {
+    const [{ spec }] = ofKind(renderChart({}), 'StatefulSet');
+    const [deletion] = commandsUnder('A lost volume or node');
+    for (const { metadata } of spec.volumeClaimTemplates) expect(deletion).toContain(` ${metadata.name}-manifest-1 `);
+  });
+
+  test('has a writable volume where the manual saves a backup', () => {
+    const [, mountPath] = /snapshot save (\S+)\//.exec(commandsUnder('Save a backup').join('\n')) ?? [];
+    expect(podsOf({})[0].spec.containers[0].volumeMounts).toContainEqual({ name: 'tmp', mountPath });
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([

@@ -67,8 +67,13 @@ spec:
         {{- $defaults := include "manifest.image" $ | fromYaml }}
         {{- $_ := set $defaults "securityContext" (include "manifest.containerSecurity" $ | fromYaml) }}
         {{- $_ := set $defaults "volumeMounts" (include "manifest.memberMounts" $ | fromYamlArray) }}
+        {{- /* A ResourceQuota refuses a container without resources. Those of the member add nothing to the pod's total. */}}
+        {{- $size := dict "resources" (include "manifest.resources" $members.resources | fromYaml) }}
+        {{- $_ := set $size "env" (list (dict "name" "NODE_OPTIONS" "value" (include "manifest.heapOption" (list $ "members")))) }}
         {{- range . }}
-        - {{ mergeOverwrite (deepCopy $defaults) . | toJson }}
+        {{- /* A container with a restartPolicy runs beside the member, so it would double the pod's requests. */}}
+        {{- $sized := or (hasKey . "resources") (hasKey . "restartPolicy") | ternary dict $size }}
+        - {{ mergeOverwrite (deepCopy $defaults) (deepCopy $sized) . | toJson }}
         {{- end }}
       {{- end }}
       containers:
