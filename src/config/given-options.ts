@@ -131,17 +131,18 @@ function isForOthers(variable: string, value: string): boolean {
   return variable === configVariable || variablesOfOthers.includes(variable) || isServiceLink(variable, value);
 }
 
+/** Matches the names of the variables of a service link, except for `…_PORT`, which only its value identifies. */
+export const serviceLinkName: RegExp =
+  /^MANIFEST_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
+
 /**
  * Kubernetes and container links give every container variables about a service called "manifest" (or "manifest-…"),
- * such as `MANIFEST_SERVICE_HOST` and `MANIFEST_PORT=tcp://10.0.0.1:8500`. They are nobody's typing error.
+ * such as `MANIFEST_SERVICE_HOST` and `MANIFEST_PORT=tcp://10.0.0.1:8500`. They are nobody's typing error. A link can have
+ * the name of an option, as `MANIFEST_DNS_PORT` of the Service "manifest-dns" has.
  */
 function isServiceLink(variable: string, value: string): boolean {
-  if (nameByVariable.has(variable)) return false;
-  return (
-    /^MANIFEST_(\w+_)?SERVICE_(HOST|PORT(_\w+)?)$/.test(variable) ||
-    /^MANIFEST_(\w+_)?PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
-    (/^MANIFEST_(\w+_)?PORT$/.test(variable) && /^(tcp|udp|sctp):\/\//.test(value))
-  );
+  if (/^MANIFEST_(\w+_)?PORT$/.test(variable) && /^(tcp|udp|sctp):\/\//.test(value)) return true;
+  return !nameByVariable.has(variable) && serviceLinkName.test(variable);
 }
 
 function suggestion(name: string, write = (option: string) => option): string {

@@ -200,6 +200,8 @@ describe('a name that is not an option', () => {
       MANIFEST_PORT_8500_TCP: 'tcp://10.96.0.7:8500',
       MANIFEST_PORT_8500_TCP_ADDR: '10.96.0.7',
       MANIFEST_HEADLESS_SERVICE_HOST: '10.96.0.8',
+      MANIFEST_DNS_PORT: 'udp://10.96.0.9:8600',
+      MANIFEST_GRPC_PORT: 'tcp://10.96.0.10:8502',
     };
     expect(problemsOf({ environment })).toEqual([]);
   });
