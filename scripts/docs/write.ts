@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { chartOptions, chartOptionsFile } from './chart-options.ts';
 import { generatedPages } from './pages.ts';
 
 for (const { path, stored, generated } of generatedPages()) {
@@ -6,3 +7,5 @@ for (const { path, stored, generated } of generatedPages()) {
   writeFileSync(path, generated);
   process.stdout.write(`${path}\n`);
 }
+
+writeFileSync(chartOptionsFile, chartOptions());

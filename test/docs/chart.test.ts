@@ -5,7 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { chartOptions, chartOptionsFile } from '../../scripts/docs/chart-options.ts';
 import { hostNamesOf } from '../../src/config/addresses.ts';
+import { optionTable, variableOf } from '../../src/config/option-table.ts';
 import { readOptions } from '../../src/config/options.ts';
 import { chartDirectory, helm, helmPath, plainManifests, plainManifestsFile, renderChart } from '../harness/helm.ts';
 import { belowRoot, commandsUnder, objectsIn, valueSets } from './chart-examples.ts';
@@ -53,6 +55,11 @@ test('kubernetes.yaml keeps the names and the immutable fields of existing insta
     { matchLabels: { 'app.kubernetes.io/name': 'manifest' } },
     [claim('data', '4Gi'), claim('backups', '8Gi')],
   ]);
+});
+
+test('the chart has the current rules of the options', () => {
+  const message = 'member-options.yaml is out of date: run "npm run docs"';
+  expect(readFileSync(chartOptionsFile, 'utf8'), message).toBe(chartOptions());
 });
 
 test('the manual builds and pushes the image that the chart asks for', () => {
@@ -265,6 +272,20 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(podsOf({})[0].spec.containers[0].volumeMounts).toContainEqual({ name: 'tmp', mountPath });
   });
 
+  test('accepts in members.env what a member accepts', () => {
+    const controlled = read('templates/checks.yaml');
+    const free = optionTable.filter(({ name }) => !controlled.includes(`"${variableOf(name)}"`));
+    const others = { TZ: 'UTC', MANIFEST_CONFIG: '/run/a.yaml', MANIFEST_ZONE: 'a', MANIFEST_SERVICE_HOST: 'a' };
+    for (const samples of [[], ['YES', '1m30s', '7d', 'level', 1], [0, 0.5, 3_000_000, '500ms', false, 'off']]) {
+      const entries = free.map(({ name, schema, fallback }) => [
+        variableOf(name),
+        samples.find((sample) => schema.safeParse(String(sample)).success) ?? ` ${fallback} `,
+      ]);
+      renderChart({ members: { env: { ...Object.fromEntries(entries), ...others } } });
+    }
+    renderChart({ members: { env: { LEVEL: 'debug', MANIFEST_LOG_LEVEL: '$(LEVEL)' } } });
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([
@@ -276,6 +297,11 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     [{ members: { env: { MANIFEST_DNS_PORT: 8600 } } }, /Add MANIFEST_DNS_ALLOW/],
     [{ members: { env: { MANIFEST_DNS_PORT: 'dns' } } }, /Use a port such as 8600/],
     [{ members: { env: { MANIFEST_DNS_PORT: 8500 } } }, /Use a port such as 8600/],
+    [{ members: { env: { MANIFEST_LOG_LEVL: 'debug' } } }, /MANIFEST_LOG_LEVL, which is not an option/],
+    [{ members: { env: { MANIFEST_LOG_LEVEL: 'warning' } } }, /"warning", but the value must be one of trace, debug/],
+    [{ members: { env: { MANIFEST_VALIDATE_DEPENDENCIES: 'on' } } }, /must be true or false/],
+    [{ members: { env: { MANIFEST_MAX_INSTANCES: 0 } } }, /must be a whole number of instances from 1/],
+    [{ members: { env: { MANIFEST_REMOVE_AFTER: '5 minutes' } } }, /must be a number of seconds/],
     [{ members: { dnsService: { loadBalancerSourceRanges: ['10.0.0.0/8'] } } }, /Set its type to LoadBalancer/],
     [{ members: { podLabels: { 'app.kubernetes.io/name': 'a' } } }, /by which the chart selects its pods/],
     [{ members: { extraVolumes: [{ name: 'data' }] } }, /Choose another name/],

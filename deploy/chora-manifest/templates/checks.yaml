@@ -47,6 +47,26 @@
 {{- end }}
 {{- end }}
 
+{{- $options := .Files.Get "member-options.yaml" | fromYaml }}
+{{- range $name, $value := $members.enabled | ternary $env dict }}
+{{- $text := kindIs "string" $value | ternary $value (toJson $value) | trim }}
+{{- if hasKey $options.variables $name }}
+{{- $rule := get $options.variables $name }}
+{{- /* A member ignores an empty variable, and Kubernetes replaces $(NAME) only in the pod. */}}
+{{- if and $rule $text (not (contains "$(" $text)) }}
+{{- $isValid := regexMatch $rule.pattern $text }}
+{{- if and $rule.range (regexMatch "^[0-9.]+$" $text) }}
+{{- $isValid = and $isValid (ge (float64 $text) (first $rule.range | float64)) (le (float64 $text) (last $rule.range | float64)) }}
+{{- end }}
+{{- if not $isValid }}
+{{- fail (printf "members.env has %s=%q, but the value %s." $name $text $rule.message) }}
+{{- end }}
+{{- end }}
+{{- else if and (hasPrefix "MANIFEST_" $name) (not (regexMatch $options.ignored $name)) }}
+{{- fail (printf "members.env has %s, which is not an option of Manifest %s. See docs/configuration.md." $name $.Chart.AppVersion) }}
+{{- end }}
+{{- end }}
+
 {{- range $name, $service := pick $members "service" "dnsService" }}
 {{- if and $service.loadBalancerSourceRanges (ne $service.type "LoadBalancer") }}
 {{- fail (printf "members.%s has loadBalancerSourceRanges, which only a load balancer enforces. Set its type to LoadBalancer, or remove the list." $name) }}
