@@ -286,6 +286,16 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     renderChart({ members: { env: { LEVEL: 'debug', MANIFEST_LOG_LEVEL: '$(LEVEL)' } } });
   });
 
+  test('keeps the old pod of the sync until the probe of the new pod passes', () => {
+    const [{ spec }] = ofKind(renderChart(valueSets['the sync']), 'Deployment');
+    const [{ args, ports, readinessProbe, livenessProbe }] = spec.template.spec.containers;
+    expect(spec.strategy.rollingUpdate.maxUnavailable).toBe(0);
+    expect(args).toContain(`--probe-port=${ports[0].containerPort}`);
+    expect([readinessProbe.httpGet, livenessProbe.httpGet]).toEqual(
+      ['/readyz', '/livez'].map((path) => ({ path, port: ports[0].name })),
+    );
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([

@@ -17,6 +17,7 @@ import { durationMsOf, once } from '../options/flag-values.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { exitWithParentFlag, parentEnded, watchStopSignals } from '../terminal/stop-signals.ts';
+import { Probes } from './probes.ts';
 
 /** The options that all syncs have. */
 export interface SyncFlags extends AddressFlags {
@@ -26,6 +27,8 @@ export interface SyncFlags extends AddressFlags {
   readonly removeAfter: string;
   readonly timeout: string;
   readonly logLevel: string;
+  /** Only the sync with Kubernetes has this option. */
+  readonly probePort?: number;
   /** `dev` passes this hidden option, so that its syncs do not outlive it. */
   readonly exitWithParent?: boolean;
 }
@@ -87,6 +90,7 @@ export function addSyncOptions(command: Command, { sourceHelp, unknownAfter }: S
 /** Runs a sync until a signal stops it, and then gives the source up. */
 export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, makeOrigin: OriginMaker): Promise<void> {
   const settings = checkedSettings(flags, kind);
+  using probes = flags.probePort === undefined ? null : await Probes.listen(flags.probePort);
   using client = await lastingClientFor(flags);
   const write = (line: string) => io.write(io.isTerminal ? readableLine(line) : line);
   const logger = createLogger(flags.logLevel, { source: flags.source }, { write });
@@ -95,6 +99,7 @@ export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, mak
   const origin = makeOrigin({ client, log: logger, signal: stopping.signal }, settings);
   const runner = new SyncRunner(client.calls, origin, settings, logger);
   runner.holder.subscribe(loggingTo(logger));
+  runner.holder.subscribe((event) => probes?.note(event));
   const signals = watchStopSignals(io.signals);
   client.calls.discover();
   const orphaned = flags.exitWithParent ? [parentEnded()] : [];

@@ -10,6 +10,8 @@ metadata:
 spec:
   # One pod holds the source. Other pods, such as the new pod of a rolling update, wait as standbys.
   replicas: {{ int $sync.replicas }}
+  # An old pod stops only when its replacement is ready.
+  strategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: 0 } }
   selector:
     matchLabels: {{ include "manifest.labels" $name }}
   template:
@@ -37,6 +39,7 @@ spec:
             - sync
             - kubernetes
             - --source={{ $sync.source }}
+            - --probe-port=8510
             {{- range $sync.namespaces }}
             - --namespace={{ . }}
             {{- end }}
@@ -59,6 +62,17 @@ spec:
             {{- end }}
             - name: NODE_OPTIONS
               value: {{ include "manifest.heapOption" (list . "sync") }}
+          ports:
+            - { name: probes, containerPort: 8510 }
+          # The sync is ready once it has read Kubernetes and the registry has accepted it, also as a standby.
+          readinessProbe:
+            httpGet: { path: /readyz, port: probes }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: { path: /livez, port: probes }
+            timeoutSeconds: 5
+            failureThreshold: 12
           resources: {{- include "manifest.resources" $sync.resources | nindent 12 }}
           securityContext: {{- include "manifest.containerSecurity" . | nindent 12 }}
           volumeMounts:

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { watchExpiry } from '../../../client/calls/expiry-warnings.ts';
+import { port } from '../../../config/option-schemas.ts';
 import { type AccessFlags, findCluster, originOf } from '../../../sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../sync/kubernetes/kubernetes-api.ts';
 import { kubernetesOrigin } from '../../../sync/kubernetes/kubernetes-origin.ts';
@@ -27,7 +28,8 @@ export function addKubernetesSync(sync: Command, io: CommandIo): void {
     .option('--namespace <NAME>', 'export only from this namespace; can be repeated (default: all namespaces)', collect)
     .option('--import-namespace <NAME>', 'import into this namespace; can be repeated (default: no import)', collect)
     .option('--kubeconfig <FILE>', "kubeconfig (default: KUBECONFIG, ~/.kube/config, or the pod's account)", once)
-    .option('--context <NAME>', 'context of the kubeconfig (default: its current context)', once);
+    .option('--context <NAME>', 'context of the kubeconfig (default: its current context)', once)
+    .option('--probe-port <PORT>', 'serve /livez and /readyz on this port of all addresses (default: no port)', portOf);
   addSyncOptions(command)
     .addHelpText(
       'after',
@@ -65,6 +67,12 @@ async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<vo
       imports: view && { api, view, namespaces: importInto },
     });
   });
+}
+
+function portOf(text: string): number {
+  const { data } = port.safeParse(text);
+  if (data !== undefined) return data;
+  throw new CommandError(`--probe-port must be a port number from 1 to 65535, not "${text}"`, exitCodes.usage);
 }
 
 /** Kubernetes lists nothing for an impossible name, so such a name would remove instances without an error. */
