@@ -5,7 +5,7 @@
 # Where packages come from a mirror, hand in your package manager's configuration. Only stages that do not ship see it, but
 # they stay in this machine's build cache:
 #   docker build --build-arg NPMRC="$(cat ~/.npmrc)" -t chora-manifest .
-# NODE_IMAGE names a Debian image with Node.js and a user `node`. With Compose, set the variables MANIFEST_NODE_IMAGE
+# NODE_IMAGE names a Debian image with Node.js and a user with id 1000. With Compose, set the variables MANIFEST_NODE_IMAGE
 # and MANIFEST_NPMRC instead of the two build arguments.
 
 ARG NODE_IMAGE=node:24-bookworm-slim
@@ -53,8 +53,9 @@ COPY docs ./docs
 COPY bin ./bin
 RUN ln -s /app/bin/chora-manifest.js /usr/local/bin/chora-manifest
 # /run/manifest is for the cluster secret, which must not be lost together with the data.
-RUN install -d -o node -g node -m 700 /var/lib/manifest /run/manifest
-USER node
+RUN install -d -o 1000 -g 1000 -m 700 /var/lib/manifest /run/manifest
+# These are the ids of the user `node`. With runAsNonRoot, Kubernetes refuses an image whose user is a name.
+USER 1000:1000
 VOLUME /var/lib/manifest
 # REST and gRPC for clients, the port for other members, and DNS with MANIFEST_DNS_PORT=8600.
 EXPOSE 8500 8502 8503 8600 8600/udp

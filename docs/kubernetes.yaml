@@ -5,6 +5,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: "manifest"
+  labels:
+    app.kubernetes.io/name: "manifest"
+    app.kubernetes.io/instance: "manifest"
+    app.kubernetes.io/component: members
 spec:
   maxUnavailable: 1
   # Otherwise no pod could be evicted after a mistake in the options has stopped all members.
@@ -17,11 +21,19 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: "manifest"
+  labels:
+    app.kubernetes.io/name: "manifest"
+    app.kubernetes.io/instance: "manifest"
+    app.kubernetes.io/component: members
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: manifest-members
+  labels:
+    app.kubernetes.io/name: "manifest"
+    app.kubernetes.io/instance: "manifest"
+    app.kubernetes.io/component: members
 spec:
   # Each pod gets a DNS name that follows its address.
   clusterIP: None
@@ -38,6 +50,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: "manifest"
+  labels:
+    app.kubernetes.io/name: "manifest"
+    app.kubernetes.io/instance: "manifest"
+    app.kubernetes.io/component: clients
 spec:
   selector: { app.kubernetes.io/name: "manifest" }
   ports:
@@ -48,6 +64,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: "manifest"
+  labels:
+    app.kubernetes.io/name: "manifest"
+    app.kubernetes.io/instance: "manifest"
+    app.kubernetes.io/component: members
 spec:
   serviceName: manifest-members
   # Changing this number does not change the membership. See "Grow or shrink" in docs/kubernetes.md.
@@ -64,6 +84,8 @@ spec:
   template:
     metadata:
       labels:
+        app.kubernetes.io/component: members
+        app.kubernetes.io/instance: manifest
         app.kubernetes.io/name: manifest
     spec:
       # This time must be longer than the preStop hook and MANIFEST_SHUTDOWN_GRACE_MS together.

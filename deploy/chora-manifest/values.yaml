@@ -1,4 +1,11 @@
-# docs/kubernetes.md explains how to use these values. All objects are named after the release.
+# docs/kubernetes.md explains how to use these values.
+
+# A parent chart can use this value as the condition of its dependency.
+enabled: true
+
+# All objects are named after this name. The default is the name of the release.
+# Never change it after the installation, because the members would start with new, empty volumes.
+fullnameOverride: ""
 
 image:
   # Build the image, and push it to your own image registry.
@@ -27,7 +34,7 @@ members:
   join: false
   # With true, clients need TLS and a token.
   secure: true
-  # You create this Secret, with the key cluster-secret. The default is the name of the release.
+  # You create this Secret, with the key cluster-secret. The default is fullnameOverride, or the name of the release.
   # The chart does not generate it, because a tool that only renders charts, such as Argo CD, would replace it each run.
   existingSecret: ""
   # With true, the key "token" of that Secret is a shared token that may change every service.

@@ -1,6 +1,6 @@
 /** These tests need only Helm. `process/kubernetes/chart` gives the chart to a real API server. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -10,7 +10,7 @@ import { hostNamesOf } from '../../src/config/addresses.ts';
 import { optionTable, variableOf } from '../../src/config/option-table.ts';
 import { readOptions } from '../../src/config/options.ts';
 import { chartDirectory, helm, helmPath, plainManifests, plainManifestsFile, renderChart } from '../harness/helm.ts';
-import { belowRoot, commandsUnder, objectsIn, valueSets } from './chart-examples.ts';
+import { belowRoot, commandsUnder, objectsIn, valueSets, yamlUnder } from './chart-examples.ts';
 
 const read = (path: string) => readFileSync(join(chartDirectory, path), 'utf8');
 const ofKind = (text: string, wanted: string) => objectsIn(text).filter(({ kind }) => kind === wanted);
@@ -37,12 +37,12 @@ test('the chart has the version of the package', () => {
 
 test('kubernetes.yaml keeps the names and the immutable fields of existing installations', () => {
   const text = readFileSync(plainManifestsFile, 'utf8');
-  expect(objectsIn(text).map(({ kind, metadata }) => [kind, metadata])).toEqual([
-    ['PodDisruptionBudget', { name: 'manifest' }],
-    ['ServiceAccount', { name: 'manifest' }],
-    ['Service', { name: 'manifest-members' }],
-    ['Service', { name: 'manifest' }],
-    ['StatefulSet', { name: 'manifest' }],
+  expect(objectsIn(text).map(({ kind, metadata }) => [kind, metadata.name, metadata.namespace])).toEqual([
+    ['PodDisruptionBudget', 'manifest', undefined],
+    ['ServiceAccount', 'manifest', undefined],
+    ['Service', 'manifest-members', undefined],
+    ['Service', 'manifest', undefined],
+    ['StatefulSet', 'manifest', undefined],
   ]);
   const [{ spec }] = ofKind(text, 'StatefulSet');
   const claim = (name: string, storage: string) => ({
@@ -60,6 +60,11 @@ test('kubernetes.yaml keeps the names and the immutable fields of existing insta
 test('the chart has the current rules of the options', () => {
   const message = 'member-options.yaml is out of date: run "npm run docs"';
   expect(readFileSync(chartOptionsFile, 'utf8'), message).toBe(chartOptions());
+});
+
+test('the image has a numeric user, which runAsNonRoot requires', () => {
+  const { userId, groupId } = parse(read('values.yaml'));
+  expect(read('../../Dockerfile').match(/^USER .*/gm)).toEqual([`USER ${userId}:${groupId}`]);
 });
 
 test('the manual builds and pushes the image that the chart asks for', () => {
@@ -191,7 +196,7 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     const pods = podsOf(valueSets['unusual values']);
     expect(pods).toHaveLength(2);
     for (const { metadata, spec } of pods) {
-      expect(metadata.labels).toEqual({ team: 'platform', 'app.kubernetes.io/name': expect.any(String) });
+      expect(metadata.labels).toMatchObject({ team: 'platform', 'app.kubernetes.io/name': expect.any(String) });
       expect(spec.priorityClassName).toBe('system-cluster-critical');
       expect(spec.securityContext).toMatchObject({ runAsUser: 1_000_650_000, runAsGroup: 0, fsGroup: 0 });
       expect(spec.volumes).toContainEqual({ name: 'tmp', emptyDir: {} });
@@ -296,9 +301,44 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     );
   });
 
+  const allObjects = { ...valueSets['the sync with workload identity'] };
+  allObjects.members = { ...allObjects.members, ...valueSets.dns.members };
+
+  test('gives all objects the standard labels, and each kind of Service its own component', () => {
+    const text = renderChart(allObjects);
+    const standard = ['name', 'instance', 'component', 'version', 'managed-by'].map(
+      (key) => `app.kubernetes.io/${key}`,
+    );
+    for (const { metadata } of objectsIn(text))
+      expect(Object.keys(metadata.labels)).toEqual([...standard, 'helm.sh/chart']);
+    const components = ofKind(text, 'Service').map(({ metadata }) => metadata.labels['app.kubernetes.io/component']);
+    expect([...new Set(components)]).toEqual(['members', 'clients', 'dns', 'member-dns']);
+  });
+
+  test('works as a dependency, and then uses the name of the release only in a label', () => {
+    const parent = mkdtempSync(join(tmpdir(), 'manifest-parent-'));
+    onTestFinished(() => rmSync(parent, { recursive: true }));
+    cpSync(chartDirectory, join(parent, 'charts/chora-manifest'), { recursive: true });
+    const dependencies = [{ name: 'chora-manifest', version: '*', condition: 'chora-manifest.enabled' }];
+    writeFileSync(
+      join(parent, 'Chart.yaml'),
+      JSON.stringify({ apiVersion: 'v2', name: 'a', version: '1.0.0', dependencies }),
+    );
+    const values = { ...parse(yamlUnder('As a dependency'))['chora-manifest'], ...allObjects };
+    const render = (more: object) =>
+      objectsIn(
+        helm(['template', 'shop', parent, '--namespace', 'default'], { 'chora-manifest': { ...values, ...more } }),
+      );
+    const alone = renderChart(allObjects).replaceAll(/(?<=app\.kubernetes\.io\/instance: "?)manifest/g, 'shop');
+    expect(render({})).toEqual(objectsIn(alone));
+    expect(render({ enabled: false })).toEqual([]);
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([
+    [{ enabled: false }, /Add a condition to the dependency/],
+    [{ fullnameOverride: 'A' }, /Begin with a letter/],
     [{ members: { replica: 5 } }, /members.*replica\b/],
     [{ members: { secure: 'false' } }, /members.secure.*boolean/],
     [{ members: { resources: { limits: { memory: '2GB' } } } }, /limits\.memory is "2GB"\. Give at least 256Mi/],

@@ -36,6 +36,10 @@ export function plainManifests(): string {
   const documents = renderChart(readFileSync(inProject('deploy/plain-values.yaml'), 'utf8'))
     .split(/^---$/m)
     .map((document) => document.replaceAll(/^(# Source: | {2}namespace: ).*\n/gm, '').trim())
+    // Helm does not manage these objects, and the file names the version only in the tag of the image.
+    .map((document) =>
+      document.replaceAll(/^ +(helm\.sh\/chart|app\.kubernetes\.io\/(managed-by|version)): .*\n?/gm, '').trim(),
+    )
     .filter((document) => document !== '');
   return `# A cluster of three members. See docs/kubernetes.md.
 # "npm run tool -- docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.

@@ -3,8 +3,12 @@
 {{- $sync := .Values.sync }}
 
 {{- /* Kubernetes appends 11 characters to the name of a StatefulSet, in a label of at most 63 characters. */}}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
-{{- fail (printf "The release name %q cannot name a Service and a StatefulSet. Begin with a letter, and use at most 52 lowercase letters, digits and hyphens." .Release.Name) }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" (include "chora-manifest.name" $)) }}
+{{- fail (printf "The name %q cannot name a Service and a StatefulSet. Begin with a letter, and use at most 52 lowercase letters, digits and hyphens in the name of the release or in fullnameOverride." (include "chora-manifest.name" $)) }}
+{{- end }}
+
+{{- if eq (toString .Values.enabled) "false" }}
+{{- fail "enabled is false, but only a parent chart can leave this chart out. Add a condition to the dependency in the parent's Chart.yaml." }}
 {{- end }}
 
 {{- if not (or $members.enabled $sync.enabled) }}

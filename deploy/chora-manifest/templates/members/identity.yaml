@@ -3,15 +3,17 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "chora-manifest.name" $) }}
   namespace: {{ quote .Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "members") | nindent 2 }}
 {{- with .Values.members.jwtIssuers }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ quote $.Release.Name }}
+  name: {{ quote (include "chora-manifest.name" $) }}
   namespace: {{ quote $.Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "members") | nindent 2 }}
 data:
   jwt-issuers: | {{- toPrettyJson . | nindent 4 }}
 {{- end }}

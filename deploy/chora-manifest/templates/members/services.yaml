@@ -2,21 +2,22 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-members
+  name: {{ include "chora-manifest.name" $ }}-members
   namespace: {{ quote .Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "members") | nindent 2 }}
 spec:
   # Each pod gets a DNS name that follows its address.
   clusterIP: None
   # Members become ready only after they have found each other.
   publishNotReadyAddresses: true
-  selector: {{ include "manifest.labels" .Release.Name }}
+  selector: {{ include "chora-manifest.selector" (include "chora-manifest.name" $) }}
   ports:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
     - { name: peer, port: 8503 }
 ---
 # Clients use this Service. It leads only to members that are ready.
-{{ include "manifest.serviceHead" (list . .Release.Name .Values.members.service) }}
+{{ include "chora-manifest.serviceHead" (list . (include "chora-manifest.name" $) .Values.members.service "clients") }}
   ports:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
@@ -24,7 +25,7 @@ spec:
 {{- $ports := list (dict "name" "dns-udp" "port" (int .) "protocol" "UDP") (dict "name" "dns-tcp" "port" (int .) "protocol" "TCP") }}
 ---
 # DNS has its own Service, because it has no tokens and so usually needs narrower access than the other ports.
-{{ include "manifest.serviceHead" (list $ (printf "%s-dns" $.Release.Name) $.Values.members.dnsService) }}
+{{ include "chora-manifest.serviceHead" (list $ (printf "%s-dns" (include "chora-manifest.name" $)) $.Values.members.dnsService "dns") }}
   # Without a majority, no member is ready, but each member still answers from its own state.
   publishNotReadyAddresses: true
   ports: {{ toJson $ports }}
@@ -34,11 +35,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $.Release.Name }}-dns-{{ . }}
+  name: {{ include "chora-manifest.name" $ }}-dns-{{ . }}
   namespace: {{ quote $.Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "member-dns") | nindent 2 }}
 spec:
   publishNotReadyAddresses: true
-  selector: { statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-{{ . }} }
+  selector: { statefulset.kubernetes.io/pod-name: {{ include "chora-manifest.name" $ }}-{{ . }} }
   ports: {{ toJson $ports }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- if .Values.members.enabled }}
-{{- $name := .Release.Name }}
+{{- $name := include "chora-manifest.name" $ }}
 {{- $members := .Values.members }}
 {{- /* "helm upgrade --reuse-values" leaves out the defaults that an earlier chart did not have. */}}
 {{- $stopDelay := dig "stopDelaySeconds" 5 $members | int }}
@@ -17,6 +17,7 @@ kind: StatefulSet
 metadata:
   name: {{ quote $name }}
   namespace: {{ quote .Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "members") | nindent 2 }}
 spec:
   serviceName: {{ $name }}-members
   # Changing this number does not change the membership. See "Grow or shrink" in docs/kubernetes.md.
@@ -29,10 +30,10 @@ spec:
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   minReadySeconds: 10
   selector:
-    matchLabels: {{ include "manifest.labels" $name }}
+    matchLabels: {{ include "chora-manifest.selector" $name }}
   template:
     metadata:
-      labels: {{- include "manifest.podLabels" (list $name $members.podLabels) | nindent 8 }}
+      labels: {{- include "chora-manifest.podLabels" (list $ "members") | nindent 8 }}
       {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -44,14 +45,14 @@ spec:
       serviceAccountName: {{ quote $name }}
       # Members use this token only to request the keys for workload identity. See docs/workloads.md.
       automountServiceAccountToken: {{ or $members.mountServiceAccountToken (not (empty $members.jwtIssuers)) }}
-      {{- include "manifest.podFields" (list . $members) | nindent 6 }}
+      {{- include "chora-manifest.podFields" (list . $members) | nindent 6 }}
       {{- if eq $members.antiAffinity "required" }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: {{ $members.topologyKey }}
               labelSelector:
-                matchLabels: {{ include "manifest.labels" $name }}
+                matchLabels: {{ include "chora-manifest.selector" $name }}
       {{- else if eq $members.antiAffinity "preferred" }}
       affinity:
         podAntiAffinity:
@@ -60,16 +61,16 @@ spec:
               podAffinityTerm:
                 topologyKey: {{ $members.topologyKey }}
                 labelSelector:
-                  matchLabels: {{ include "manifest.labels" $name }}
+                  matchLabels: {{ include "chora-manifest.selector" $name }}
       {{- end }}
       {{- with $members.initContainers }}
       initContainers:
-        {{- $defaults := include "manifest.image" $ | fromYaml }}
-        {{- $_ := set $defaults "securityContext" (include "manifest.containerSecurity" $ | fromYaml) }}
-        {{- $_ := set $defaults "volumeMounts" (include "manifest.memberMounts" $ | fromYamlArray) }}
+        {{- $defaults := include "chora-manifest.image" $ | fromYaml }}
+        {{- $_ := set $defaults "securityContext" (include "chora-manifest.containerSecurity" $ | fromYaml) }}
+        {{- $_ := set $defaults "volumeMounts" (include "chora-manifest.memberMounts" $ | fromYamlArray) }}
         {{- /* A ResourceQuota refuses a container without resources. Those of the member add nothing to the pod's total. */}}
-        {{- $size := dict "resources" (include "manifest.resources" $members.resources | fromYaml) }}
-        {{- $_ := set $size "env" (list (dict "name" "NODE_OPTIONS" "value" (include "manifest.heapOption" (list $ "members")))) }}
+        {{- $size := dict "resources" (include "chora-manifest.resources" $members.resources | fromYaml) }}
+        {{- $_ := set $size "env" (list (dict "name" "NODE_OPTIONS" "value" (include "chora-manifest.heapOption" (list $ "members")))) }}
         {{- range . }}
         {{- /* A container with a restartPolicy runs beside the member, so it would double the pod's requests. */}}
         {{- $sized := or (hasKey . "resources") (hasKey . "restartPolicy") | ternary dict $size }}
@@ -78,7 +79,7 @@ spec:
       {{- end }}
       containers:
         - name: manifest
-          {{- include "manifest.image" . | nindent 10 }}
+          {{- include "chora-manifest.image" . | nindent 10 }}
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -131,7 +132,7 @@ spec:
             {{- end }}
             # The heap gets three quarters of the memory limit.
             - name: NODE_OPTIONS
-              value: {{ include "manifest.heapOption" (list . "members") }}
+              value: {{ include "chora-manifest.heapOption" (list . "members") }}
             {{- range $variable, $value := $members.env }}
             - name: {{ quote $variable }}
               {{- /* Without toJson, Helm would print 2000000 as 2e+06. */}}
@@ -161,14 +162,14 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           # Set no CPU limit, because a throttled leader loses its leadership.
-          resources: {{- include "manifest.resources" $members.resources | nindent 12 }}
-          securityContext: {{- include "manifest.containerSecurity" . | nindent 12 }}
-          volumeMounts: {{- include "manifest.memberMounts" . | nindent 12 }}
+          resources: {{- include "chora-manifest.resources" $members.resources | nindent 12 }}
+          securityContext: {{- include "chora-manifest.containerSecurity" . | nindent 12 }}
+          volumeMounts: {{- include "chora-manifest.memberMounts" . | nindent 12 }}
       volumes:
         - name: secrets
           # 288 is the mode 0440.
           secret: { secretName: {{ $members.existingSecret | default $name | quote }}, defaultMode: 288 }
-        {{- include "manifest.commonVolumes" $members | nindent 8 }}
+        {{- include "chora-manifest.commonVolumes" $members | nindent 8 }}
   volumeClaimTemplates:
     {{- range list "data" "backups" }}
     - metadata: { name: {{ . }} }

@@ -1,5 +1,5 @@
 {{- if .Values.sync.enabled }}
-{{- $name := printf "%s-sync" .Release.Name }}
+{{- $name := printf "%s-sync" (include "chora-manifest.name" $) }}
 {{- $sync := .Values.sync }}
 {{- $hasToken := or $sync.tokenSecret $sync.tokenAudience -}}
 apiVersion: apps/v1
@@ -7,23 +7,24 @@ kind: Deployment
 metadata:
   name: {{ $name }}
   namespace: {{ quote .Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "sync") | nindent 2 }}
 spec:
   # One pod holds the source. Other pods, such as the new pod of a rolling update, wait as standbys.
   replicas: {{ int $sync.replicas }}
   # An old pod stops only when its replacement is ready.
   strategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: 0 } }
   selector:
-    matchLabels: {{ include "manifest.labels" $name }}
+    matchLabels: {{ include "chora-manifest.selector" $name }}
   template:
     metadata:
-      labels: {{- include "manifest.podLabels" (list $name $sync.podLabels) | nindent 8 }}
+      labels: {{- include "chora-manifest.podLabels" (list $ "sync") | nindent 8 }}
       {{- with $sync.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: true
-      {{- include "manifest.podFields" (list . $sync) | nindent 6 }}
+      {{- include "chora-manifest.podFields" (list . $sync) | nindent 6 }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -31,10 +32,10 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {{ include "manifest.labels" $name }}
+                  matchLabels: {{ include "chora-manifest.selector" $name }}
       containers:
         - name: sync
-          {{- include "manifest.image" . | nindent 10 }}
+          {{- include "chora-manifest.image" . | nindent 10 }}
           args:
             - sync
             - kubernetes
@@ -51,7 +52,7 @@ spec:
             {{- end }}
           env:
             - name: MANIFEST_URL
-              value: {{ $sync.url | default (include "manifest.url" .) | quote }}
+              value: {{ $sync.url | default (include "chora-manifest.url" .) | quote }}
             {{- if $hasToken }}
             - name: MANIFEST_AUTH_TOKEN_FILE
               value: /run/manifest/token
@@ -61,7 +62,7 @@ spec:
               value: /run/manifest/ca.pem
             {{- end }}
             - name: NODE_OPTIONS
-              value: {{ include "manifest.heapOption" (list . "sync") }}
+              value: {{ include "chora-manifest.heapOption" (list . "sync") }}
           ports:
             - { name: probes, containerPort: 8510 }
           # The sync is ready once it has read Kubernetes and the registry has accepted it, also as a standby.
@@ -73,15 +74,15 @@ spec:
             httpGet: { path: /livez, port: probes }
             timeoutSeconds: 5
             failureThreshold: 12
-          resources: {{- include "manifest.resources" $sync.resources | nindent 12 }}
-          securityContext: {{- include "manifest.containerSecurity" . | nindent 12 }}
+          resources: {{- include "chora-manifest.resources" $sync.resources | nindent 12 }}
+          securityContext: {{- include "chora-manifest.containerSecurity" . | nindent 12 }}
           volumeMounts:
-            {{- include "manifest.commonMounts" $sync | nindent 12 }}
+            {{- include "chora-manifest.commonMounts" $sync | nindent 12 }}
             {{- if or $hasToken $sync.caSecret }}
             - { name: credentials, mountPath: /run/manifest, readOnly: true }
             {{- end }}
       volumes:
-        {{- include "manifest.commonVolumes" $sync | nindent 8 }}
+        {{- include "chora-manifest.commonVolumes" $sync | nindent 8 }}
         {{- if or $hasToken $sync.caSecret }}
         # The volume has only the named keys, so the sync never sees a cluster secret that is in the same Secret.
         - name: credentials

@@ -1,5 +1,5 @@
 {{- if .Values.sync.enabled }}
-{{- $account := printf "%s-sync" .Release.Name }}
+{{- $account := printf "%s-sync" (include "chora-manifest.name" $) }}
 {{- /* Roles can be outside the release's namespace, so their names include it. Two releases then never share a role. */}}
 {{- $role := printf "%s:%s" .Release.Namespace $account }}
 {{- $imports := .Values.sync.importNamespaces | default list }}
@@ -10,6 +10,7 @@ kind: ServiceAccount
 metadata:
   name: {{ $account }}
   namespace: {{ quote .Release.Namespace }}
+  {{- include "chora-manifest.labels" (list $ "sync") | nindent 2 }}
 {{- range $namespace := $scopes }}
 {{- $kind := empty $namespace | ternary "ClusterRole" "Role" }}
 ---
@@ -17,6 +18,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
 metadata:
   name: {{ $role | quote }}
+  {{- include "chora-manifest.labels" (list $ "sync") | nindent 2 }}
   {{- with $namespace }}
   namespace: {{ quote . }}
   {{- end }}
@@ -36,6 +38,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}Binding
 metadata:
   name: {{ $role | quote }}
+  {{- include "chora-manifest.labels" (list $ "sync") | nindent 2 }}
   {{- with $namespace }}
   namespace: {{ quote . }}
   {{- end }}
