@@ -167,6 +167,8 @@ export const onEachNode: readonly string[] = [
   'base/runtime/young-generation',
   'client/calls/calls',
   'client/fake-timers',
+  'client/serve/refusal',
+  'client/serve/shutdown',
   'model/stored/logged-registration',
   'transport/grpc/grpc-transport',
   'transport/peer-codec',

@@ -33,13 +33,16 @@ export type Input = { readonly atMs: number } & (
 /** Returns whether an instance with another id seems to serve at the same site. */
 export type HasTwin = (roster: Roster, occupant: Occupant) => boolean;
 
-/** @returns the vacancy that an arrival has closed */
-export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | undefined {
+/**
+ * @param isRefined false while the cluster can have members of 0.5.0, which lack the rules that test this
+ * @returns the vacancy that an arrival has closed
+ */
+export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: boolean): Vacancy | undefined {
   const { atMs } = input;
   roster.dueMs = 0;
   switch (input.type) {
     case 'arrival':
-      return arrive(roster, input, hasTwin);
+      return arrive(roster, input, hasTwin, isRefined);
     case 'absence':
       if (input.hasServed) leave(roster, input.seen);
       else follow(roster, input.seen);
@@ -61,7 +64,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
       boot(roster, input.hosts, atMs);
       break;
     case 'expect':
-      expect(roster, input);
+      expect(roster, input, isRefined);
       break;
     case 'time':
       age(roster, atMs);
@@ -71,7 +74,12 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
 
 const isFailure = (seen: Sighting): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
 
-function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, hasTwin: HasTwin): Vacancy | undefined {
+function arrive(
+  roster: Roster,
+  arrival: Extract<Input, { type: 'arrival' }>,
+  hasTwin: HasTwin,
+  isRefined: boolean,
+): Vacancy | undefined {
   const { id, atMs } = arrival;
   if (roster.serving++ === 0) roster.servingSinceMs = atMs;
   roster.last = undefined;
@@ -83,7 +91,7 @@ function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, ha
   if (note) roster.notes.delete(note.of.id);
   if (vacancy) roster.close(vacancy);
   // After a failure, the old registration can pass its probe at its successor's address, until its heartbeats are missed.
-  else if (roster.relapses.length > 0 && hasTwin(roster, arrival)) roster.surplus.push(atMs + patienceMs);
+  else if (isRefined && roster.relapses.length > 0 && hasTwin(roster, arrival)) roster.surplus.push(atMs + patienceMs);
   else if (atMs >= roster.servingSinceMs + togetherMs)
     roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
   return vacancy;
@@ -194,7 +202,11 @@ function boot(roster: Roster, hosts: readonly string[], atMs: number): void {
 }
 
 /** A person states the number. The newest vacancies that fit into it stay, but a clean stop becomes an awaited place. */
-function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type: 'expect' }>): void {
+function expect(
+  roster: Roster,
+  { count, atMs, revision }: Extract<Input, { type: 'expect' }>,
+  isRefined: boolean,
+): void {
   const lacking = Math.max(0, count - roster.serving);
   const known = roster.vacancies.all().filter(({ of }) => of.fate !== 'expected');
   const kept = lacking > 0 ? known.slice(-lacking) : [];
@@ -214,7 +226,12 @@ function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type
   const empty = Math.min(maxExpectedPlaces, lacking - roster.vacancies.size);
   // No instance can have such an id.
   for (let place = 0; place < empty; place++)
-    roster.open({ of: { ...nobody, id: `#${place}` }, kind: 'awaited', sinceMs: atMs, isAdded: true });
+    roster.open({
+      of: { ...nobody, id: `#${place}` },
+      kind: 'awaited',
+      sinceMs: atMs,
+      isAdded: isRefined || undefined,
+    });
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
   roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + patienceMs);
   roster.relapses = [];

@@ -24,7 +24,7 @@ export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices' | 'notabl
 
 /**
  * Keeps the rosters of all services, and tells each of them the events that concern it. Equal events and times give equal
- * rosters. Only the reports read them: no command's result depends on a roster, so a rule can change without a feature level.
+ * rosters. Only the reports read them: no command's result depends on a roster.
  *
  * No method throws. After an error, the rosters of that service are dropped, and begin again from the catalog in the next
  * second. Beginning at once would take quadratic time if every event of a large service failed.
@@ -32,6 +32,7 @@ export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices' | 'notabl
 export class Rosters {
   readonly #listedOf: ListedOf;
   readonly #guard: ReportGuard;
+  readonly #isRefined: () => boolean;
   readonly #table = new RosterTable();
   readonly #sites = new Map<string, ServingSites>();
   /** The services whose rosters were dropped after an error. */
@@ -39,7 +40,8 @@ export class Rosters {
   #mayBeginAgain = false;
   #second = 0;
 
-  constructor(listedOf: ListedOf, guard = new ReportGuard()) {
+  constructor(listedOf: ListedOf, guard = new ReportGuard(), isRefined = (): boolean => true) {
+    this.#isRefined = isRefined;
     this.#listedOf = listedOf;
     this.#guard = guard;
   }
@@ -304,7 +306,7 @@ export class Rosters {
     if (this.#failed.has(roster.service)) return void this.#table.remove(roster);
     try {
       this.#table.willChange(roster);
-      const closed = next(roster, input, this.#hasTwin);
+      const closed = next(roster, input, this.#hasTwin, this.#isRefined());
       if (roster.serving < 0) throw new Error('More instances have stopped serving than had begun.');
       this.#changed(roster);
       return closed;

@@ -85,7 +85,7 @@ test('an agent learns that another region has a service, and how old its copy is
   expect(await ask('get_service', { service })).toMatchObject({ isError: true, other_regions });
   expect(await ask('wait_for', { service, timeout_seconds: 0 })).toMatchObject({ ready: false, other_regions });
   expect((await ask('find_capability', { task: service })).region_hint).toContain('datacenter us or ap.');
-  expect((await ask('why', { service })).summary).toContain('billing is up in the regions ap and us,');
+  expect((await ask('why', { service })).summary).toContain('Clients find it in the regions ap and us ');
   const aged = { copy_age_seconds: expect.any(Number) };
   expect(await ask('get_service', { service, ...nearest })).toMatchObject({
     instances: [{ datacenter: 'us' }],

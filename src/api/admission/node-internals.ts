@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 
 /*
- * Every use of undocumented parts of Node's sockets and HTTP server is in this file. Node has no public API for any of
+ * A member uses undocumented parts of Node's sockets and HTTP server only in this file. Node has no public API for any of
  * them. `test/api/admission/node-internals.test.ts` checks each one on every supported version of Node.js.
  */
 

@@ -4,7 +4,6 @@
  * before the loss.
  */
 
-import { VacancyMap } from './vacancy-map.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
@@ -15,6 +14,7 @@ import type { InstanceKey } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { VacancyMap } from './vacancy-map.ts';
 
 type Loss = LeaderLoss | 'restored';
 
