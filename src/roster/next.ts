@@ -50,7 +50,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
       claim(roster, input.seen, hasTwin);
       break;
     case 'eviction':
-      evict(roster, input, hasTwin);
+      evict(roster, input, hasTwin, isRefined);
       break;
     case 'renewal':
       roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }));
@@ -147,12 +147,17 @@ function follow(roster: Roster, sighting: Sighting): void {
  * Kubernetes deletes the pods of a dead node by itself, so that deletion does not make their failure a planned loss. The
  * vacancy only becomes the newest one, which the pod's successor closes.
  */
-function evict(roster: Roster, { atMs, seen }: Extract<Input, { type: 'eviction' }>, hasTwin: HasTwin): void {
+function evict(
+  roster: Roster,
+  { atMs, seen }: Extract<Input, { type: 'eviction' }>,
+  hasTwin: HasTwin,
+  isRefined: boolean,
+): void {
   const vacancy = roster.vacancies.get(seen.id);
   if (vacancy?.kind === 'failure' && vacancy.of.fate === 'unhealthy') {
     roster.close(vacancy);
     roster.open(vacancy);
-  } else next(roster, { type: 'absence', atMs, seen, hasServed: false }, hasTwin);
+  } else next(roster, { type: 'absence', atMs, seen, hasServed: false }, hasTwin, isRefined);
 }
 
 /** A failed instance that somebody takes away leaves the newest vacancy, so that its successor closes no other failure. */
