@@ -16,7 +16,7 @@ export const maxDepartedBytes = 32 * 1024 ** 2;
 export const bytesPerRoster = 1_200;
 
 /** The estimated heap of a sighting without its texts, but with its vacancy and its entries in the indexes. */
-const bytesPerSighting = 560;
+const bytesPerSighting = 680;
 const bytesPerSeries = 300;
 const bytesPerFailure = 100;
 
