@@ -10,9 +10,8 @@ import { verdictBeside } from './verdicts.ts';
 
 const maxNoteCharacters = 600;
 
-/** Each fact is cut by itself, so that long outputs of checks do not push out a release or a dependency. */
-const maxFactCharacters = 200;
-const maxFacts = 12;
+/** Long outputs of checks must not push out a release or a dependency. The tool `why` has all facts. */
+const maxFactsOfKind = 2;
 
 /**
  * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
@@ -59,8 +58,8 @@ function problemOf(problem: Problem, owner: string | undefined): Result {
     ...verdictBeside(kind, problem.verdict),
     ...(facts.length > 0 && {
       facts: facts
-        .slice(0, maxFacts)
-        .map(({ text }) => cut(text, maxFactCharacters))
+        .filter((fact, at) => facts.slice(0, at).filter(({ kind }) => kind === fact.kind).length < maxFactsOfKind)
+        .map(({ text }) => cut(text, maxNoteCharacters))
         .join(' '),
     }),
     since: since ?? undefined,

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { markOf, refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../model/served-as.ts';
 
 /** A caller has this time to read the refusal of an upgrade and to close its connection. */
@@ -38,9 +39,11 @@ function refuseRequest(request: IncomingMessage, response: ServerResponse, heade
   request.once('end', () => response.end());
 }
 
-function refuseUpgrade(socket: Socket, headers: Record<string, string>): void {
+function refuseUpgrade(socket: Duplex, headers: Record<string, string>): void {
   const lines = Object.entries({ ...headers, connection: 'close' }).map(([name, value]) => `${name}: ${value}\r\n`);
   socket.on('error', () => {}).resume();
-  socket.setTimeout(lingerMs, () => socket.destroy());
+  // For an upgrade with a body, Node.js 26 passes a plain stream, which has no `setTimeout`.
+  const timer = setTimeout(() => socket.destroy(), lingerMs).unref();
+  socket.once('close', () => clearTimeout(timer));
   socket.end(`HTTP/1.1 ${refusalStatus} Misdirected Request\r\n${lines.join('')}\r\n`);
 }
