@@ -16,7 +16,7 @@ const incidents: Readonly<Record<string, readonly [Cause, string]>> = {
   crashing: ['crash', 'crashed with exit code 7'],
   released: ['release', 'crashed with exit code 1. Version 2.0.0 was registered'],
   checked: ['check', '503'],
-  web: ['dependency', '(web → api → db). db went down because instance a crashed with signal SIGKILL'],
+  web: ['dependency', '(web → api → db): instance a crashed with signal SIGKILL'],
   drained: ['drain', 'drained by night-shift (127.0.0.1) with the reason "new disk"'],
   silent: ['heartbeats', 'sent no heartbeat'],
 };
