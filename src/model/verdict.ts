@@ -339,13 +339,6 @@ export function countWorking({
   return Math.max(0, serving - (failing_calls?.instances_total ?? failing_calls?.instances.length ?? 0));
 }
 
-/** Returns `countText` and `startingText` for a report that shows both, so that neither repeats the other. */
-export function shortageTexts(verdict: EnvironmentVerdict): { count: string | null; starting: string | null } {
-  const vacancies = verdict.vacancies?.filter(({ fate }) => !verdict.starting || fate !== 'starting');
-  const count = countText({ ...verdict, vacancies });
-  return { count, starting: startingText(count ? { ...verdict, served_before: undefined } : verdict) };
-}
-
 /**
  * Returns the sentence that says how a person can settle an alarm or a vanished service, or `null` if `expect` cannot.
  * Reports show it only where the facts of the service have it.

@@ -34,7 +34,7 @@ export type Input = { readonly atMs: number } & (
 export type HasTwin = (roster: Roster, occupant: Occupant) => boolean;
 
 /**
- * @param isRefined false while the cluster can have members of 0.5.0, which lack the rules that test this
+ * @param isRefined false below `refinedRostersLevel`, where the rosters must equal those of 0.5.0
  * @returns the vacancy that an arrival has closed
  */
 export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: boolean): Vacancy | undefined {

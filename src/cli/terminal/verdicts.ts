@@ -10,7 +10,7 @@ import {
   countWorking,
   failureText,
   serves,
-  shortageTexts,
+  startingText,
   type Verdict,
   verdictIn,
   verdictsOf,
@@ -43,7 +43,8 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
   const failure = verdict?.failure;
   const parts = [
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
-    verdict && shortageTexts(verdict).starting,
+    // If the verdict has vacancies, the line below the table states the usual number.
+    verdict && startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
     failure ? failureText(failure) : kind === 'flapping' && affected.join(', '),
     unserved && unservedText(unserved),
     verdict && belowMinimumText(verdict),

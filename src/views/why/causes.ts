@@ -76,7 +76,7 @@ function restartClauseOf(loss: Loss, labels?: string[]): string {
 }
 
 /** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
-export function registryClauseOf(event: RegistryEvent | undefined): string {
+function registryClauseOf(event: RegistryEvent | undefined): string {
   return event?.reason ?? writeReason({ kind: 'registry-restarted' });
 }
 
