@@ -161,8 +161,7 @@ export class SnapshotKeeper {
       instances: this.#context.state.storedInstances,
     });
     const snapshotBytes = () => this.#storage.currentSnapshot()?.sizeBytes ?? 0;
-    const { isSlow } = this.#context.scheduler.backlog;
-    if (!this.#trigger.mayBegin(facilities.clock.monotonicMs(), now, snapshotBytes, isSlow)) return false;
+    if (!this.#trigger.mayBegin(facilities.clock.monotonicMs(), now, snapshotBytes)) return false;
     return !this.#isNeeded() || this.#trigger.isOverdue(snapshotBytes);
   }
 

@@ -21,7 +21,7 @@ const shareInPause = 1 / 10;
 /** At a start, this many heartbeats take about as long as one other entry. */
 const heartbeatsPerEntry = 20;
 
-/** A postponed snapshot waits until the log has grown by this many times the usual amount. */
+/** A snapshot that is postponed for a follower waits until the log has grown by this many times the usual amount. */
 const patience = 4;
 
 /**
@@ -34,8 +34,6 @@ const patience = 4;
  * The settings limit the length of the log. A fleet that grows gets further snapshots within those limits, because a new
  * instance costs a start several times as much in the log as in a snapshot. So does a large fleet that only sends
  * heartbeats, because one entry holds hundreds of them. Such a snapshot is never overdue, so it interrupts no transfer.
- * A snapshot for heartbeats is postponed while further heartbeats wait. After a restart of the cluster, it would otherwise begin among
- * the first heartbeats, and would first store two events for each instance.
  *
  * More snapshots during a wave of registrations would slow the wave down. So its rest gets a snapshot when it pauses.
  *
@@ -104,17 +102,15 @@ export class SnapshotTrigger {
    * @param now returns the number of members in the cluster, and of instances in this member's state
    * @param snapshotBytes returns the size of the last snapshot, or 0. It is called only when the log has exceeded
    *   `snapshotEveryBytes`
-   * @param isBusy whether heartbeats wait for this member
    */
   mayBegin(
     nowMs: number,
     now: () => Readonly<{ members: number; instances: number }>,
     snapshotBytes: () => number,
-    isBusy = false,
   ): boolean {
     if (nowMs < this.#waitsUntilMs) return false;
     if (this.#beginsAtMs === null) {
-      const hasManyHeartbeats = this.#heartbeats >= (isBusy ? patience : 1) * heartbeatsPerEntry * this.#mostEntries;
+      const hasManyHeartbeats = this.#heartbeats >= heartbeatsPerEntry * this.#mostEntries;
       if (!this.#hasGrown(nowMs) && !hasManyHeartbeats && !this.#isDue(snapshotBytes)) return false;
       const { members, instances } = now();
       const spreadMs = Math.floor((members - 1) * instances * msPerInstance);

@@ -154,19 +154,3 @@ test.each([true, false])('five heartbeats of each instance are worth only a chea
   trigger.renewed(500_000, isCheap);
   expect(trigger.mayBegin(0, alone, () => 0)).toBe(isCheap);
 });
-
-test('a busy member postpones a snapshot for heartbeats, until it is calm or has four times as many', () => {
-  const trigger = new SnapshotTrigger(settings, 100_000, systemRandom);
-  const begins = (isBusy: boolean) => trigger.mayBegin(0, alone, () => 0, isBusy);
-  trigger.renewed(3_999_999);
-  expect([begins(true), begins(false)]).toEqual([false, true]);
-  trigger.begin(100_000);
-  trigger.renewed(4_000_000);
-  expect(begins(true)).toBe(true);
-});
-
-test('a busy member keeps the limits of its log', () => {
-  const trigger = new SnapshotTrigger(settings, 0, systemRandom);
-  trigger.applied(settings.snapshotEveryBytes);
-  expect(trigger.mayBegin(0, alone, () => 0, true)).toBe(true);
-});
