@@ -1,4 +1,4 @@
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import { unservedText } from '../../src/model/advice/unserved.ts';
@@ -6,6 +6,7 @@ import type { Overview } from '../../src/model/overview.ts';
 import type { Registration } from '../../src/model/records.ts';
 import { checksLevel, locksLevel } from '../../src/registry/levels.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
+import { Verdicts } from '../../src/views/verdict/index.ts';
 import { registration } from '../harness/machine-driver.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
 
@@ -52,6 +53,17 @@ test('says since when it knows the failures, until its history covers an hour', 
   };
   expect(since(20_000)).toBe('2023-11-14T22:13:00.000Z');
   expect(since(3_600_000)).toBeNull();
+});
+
+test('judges a healthy dependency once, however many failed services need it', () => {
+  machine.register('database', 'a');
+  const failing = ['web', 'shop', 'mail'].map((name) => machine.register(name, 'a', { dependencies: ['database'] }));
+  machine.pass(30_000);
+  for (const { lease_id } of failing) machine.expire(lease_id, 'unhealthy');
+  const judging = vi.spyOn(Verdicts.prototype, 'judging');
+  onTestFinished(() => judging.mockRestore());
+  expect(problems()).toHaveLength(3);
+  expect(judging.mock.calls.filter(([service]) => service === 'database')).toHaveLength(1);
 });
 
 test('lists services that break others first, then services that are down, then unhealthy ones', () => {
