@@ -41,12 +41,18 @@ export const mainInterfaceKey = 'main_interface';
 export function endpointsOf(
   interfaces: Readonly<Record<string, string>>,
   metadata?: Readonly<Record<string, unknown>>,
+  limit = Number.POSITIVE_INFINITY,
 ): InterfaceEndpoint[] {
   const main = metadata?.[mainInterfaceKey];
   const first = typeof main === 'string' && Object.hasOwn(interfaces, main) ? main : 'REST';
-  return [...new Set([first, 'REST', 'gRPC', ...Object.keys(interfaces)])].flatMap((type) => {
-    const address = interfaces[type] ?? '';
-    const endpoint = type === 'CLI' ? null : endpointOf(address);
-    return endpoint ? { ...endpoint, type, isSecure: /^(https|grpcs|wss):/i.test(address) } : [];
-  });
+  const endpoints: InterfaceEndpoint[] = [];
+  for (const type of [first, 'REST', 'gRPC', ...Object.keys(interfaces)]) {
+    const address = interfaces[type];
+    if (!address || type === 'CLI' || endpoints.some((known) => known.type === type)) continue;
+    const found = endpointOf(address);
+    if (found)
+      endpoints.push({ host: found.host, port: found.port, type, isSecure: /^(https|grpcs|wss):/i.test(address) });
+    if (endpoints.length === limit) break;
+  }
+  return endpoints;
 }

@@ -19,7 +19,13 @@ export const maxExpectedPlaces = 1_000;
 const togetherMs = 5_000;
 
 export type Input = { readonly atMs: number } & (
-  | ({ readonly type: 'arrival'; readonly version: string; readonly registeredAtMs: number } & Occupant)
+  | ({
+      readonly type: 'arrival';
+      readonly version: string;
+      readonly registeredAtMs: number;
+      /** The instance has recovered through a heartbeat, which proves that its own process runs. */
+      readonly isAlive: boolean;
+    } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
   | { readonly type: 'absence'; readonly seen: Sighting; readonly hasServed: boolean }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
@@ -95,7 +101,8 @@ function arrive(
   if (note) roster.notes.delete(note.of.id);
   if (vacancy) roster.close(vacancy);
   // Rule 1: after a failure, the old registration can pass its probe at its successor's address until it expires.
-  else if (isRefined && roster.relapses.length > 0 && hasTwin(roster, arrival)) roster.surplus.push(atMs + patienceMs);
+  else if (isRefined && !arrival.isAlive && roster.relapses.length > 0 && hasTwin(roster, arrival))
+    roster.surplus.push(atMs + patienceMs);
   else if (atMs >= roster.servingSinceMs + togetherMs)
     roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
   return vacancy;

@@ -40,6 +40,7 @@ export function isEndedBy(series: Series, started: { id?: string; version: strin
 }
 
 export function withRecentFailures(all: readonly Series[], isRecent: (atMs: number) => boolean): readonly Series[] {
+  if (all.every(({ failures }) => failures.every(({ atMs }) => isRecent(atMs)))) return all;
   return all.flatMap((series) => {
     const failures = series.failures.filter(({ atMs }) => isRecent(atMs));
     if (failures.length === series.failures.length) return series;

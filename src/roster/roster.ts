@@ -67,7 +67,9 @@ export class Roster {
   readonly starters = new Places<Entry>(measures);
   /** The failures that have left no vacancy. They are only mentioned. */
   readonly notes = new Places<Entry>(measures);
-  relapses: readonly Series[] = [];
+  #relapses: readonly Series[] = [];
+  #relapseBytes = 0;
+  #relapseDigest = 0;
   /** While nothing serves, this is the latest sighting. Its minimum outlives the last instance. */
   last: Sighting | undefined;
   /** The number of vacancies whose instances are no longer listed. */
@@ -85,6 +87,18 @@ export class Roster {
     this.#nameHash = mix(hashOfText(service), hashOfText(environment)) >> 1;
   }
 
+  get relapses(): readonly Series[] {
+    return this.#relapses;
+  }
+
+  /** The series are measured here, because most events of a mass failure leave them as they are. */
+  set relapses(all: readonly Series[]) {
+    if (all === this.#relapses) return;
+    this.#relapses = all;
+    this.#relapseBytes = all.reduce((bytes, series) => bytes + bytesOfSeries(series), 0);
+    this.#relapseDigest = all.reduce((digest, each) => mix(mix(digest, each.sinceMs), each.failures.length), 0) >> 1;
+  }
+
   /** The number of instances that usually serve. */
   get usual(): number {
     return this.serving + this.vacancies.size - this.surplus.length;
@@ -97,8 +111,8 @@ export class Roster {
 
   /** The estimated heap of what this roster keeps of instances that are no longer listed. */
   get departedBytes(): number {
-    let bytes = this.vacancies.bytes + this.notes.bytes + (this.last ? bytesOfSighting(this.last) : 0);
-    for (const series of this.relapses) bytes += bytesOfSeries(series);
+    const bytes =
+      this.vacancies.bytes + this.notes.bytes + this.#relapseBytes + (this.last ? bytesOfSighting(this.last) : 0);
     return bytes && bytes + bytesPerRoster;
   }
 
@@ -107,9 +121,8 @@ export class Roster {
     let digest = mix(mix(mix(this.#nameHash, this.serving), this.servingSinceMs), Number(this.isLongRunning));
     digest = mix(mix(mix(digest, this.vacancies.digest), this.starters.digest), this.notes.digest);
     digest = mix(mix(mix(digest, this.surplus.length), this.last?.revision ?? 0), this.last?.minUp ?? 0);
-    for (const { sinceMs, failures } of this.relapses) digest = mix(mix(digest, sinceMs), failures.length);
     // V8 stores a number of 31 bits without an object on every platform.
-    return digest >> 1;
+    return mix(digest, this.#relapseDigest) >> 1;
   }
 
   /** Adds a vacancy, or replaces the one of the same instance. */

@@ -1,6 +1,6 @@
 import { ReportGuard } from '../base/report-guard.ts';
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
-import { siteOf } from '../model/drains/addresses.ts';
+import { siteOfOutline } from '../model/drains/addresses.ts';
 import type { Instance, RegistryEvent, RosterPart } from '../model/machine.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
 import { type EventOutline, type Outline, wholeOf } from '../model/outline.ts';
@@ -76,26 +76,33 @@ export class Rosters {
     return names;
   }
 
-  /** Takes the event of a local instance. @returns the vacancy that the event has closed */
-  take(event: RegistryEvent): Vacancy | undefined {
+  /**
+   * Takes the event of a local instance.
+   * @param outline the same event. If it is given, a recovery parses no registration
+   * @returns the vacancy that the event has closed
+   */
+  take(event: RegistryEvent, outline: EventOutline = event): Vacancy | undefined {
     let service: string | undefined;
     try {
-      if (!concernsRosters(event)) return undefined;
-      service = event.instance.registration.name;
+      if (!concernsRosters(outline)) return undefined;
+      service = outline.instance.registration.name;
       // The name alone decides, because an update can turn the instance of a node into an ordinary one, and back.
       if (standsForNodes(service)) return void this.#boot(bootedHostsOf(event), event.atMs);
-      return this.#failed.has(service) ? undefined : this.#take(event);
+      return this.#failed.has(service) ? undefined : this.#take(event, outline);
     } catch (error) {
       return void this.#fail(service, error);
     }
   }
 
-  #take(event: RegistryEvent): Vacancy | undefined {
+  #take(event: RegistryEvent, outline: EventOutline): Vacancy | undefined {
+    const hasServed = isServing(outline.previous);
+    const serves = !isRemoval(outline) && isServing(outline.instance);
+    const staysInRoster = !outline.previous || environmentOf(outline.previous) === environmentOf(outline.instance);
+    if (serves && !hasServed && staysInRoster) return this.#arrive(outline);
     const { instance, previous, atMs } = event;
-    const { registration } = instance;
-    const [hasServed, serves] = [isServing(previous), !isRemoval(event) && isServing(instance)];
-    this.#sites.get(registration.name)?.take(event);
-    if (previous && environmentOf(previous) !== environmentOf(instance)) {
+    const { name, id } = instance.registration;
+    this.#sites.get(name)?.set(id, serves ? shortSite(siteOfOutline(instance)) : undefined);
+    if (previous && !staysInRoster) {
       // The minimum moves with its instance.
       const seen = {
         ...sightingOf({ ...fieldsOf(event), type: 'deregistered', instance: previous, reason: undefined }),
@@ -106,17 +113,20 @@ export class Rosters {
     }
     const roster = this.#rosterOf(instance);
     if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: sightingOf(event) });
-    if (!serves) return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
-    if (previous && hasServed) return this.#renew(roster, event, previous);
-    const site = roster.isAtRest ? undefined : shortSite(siteOf(registration));
-    return this.#tell(roster, {
-      type: 'arrival',
-      atMs,
-      id: registration.id,
-      version: registration.version,
-      site,
-      registeredAtMs: instance.registeredAtMs,
-    });
+    if (serves && previous) return this.#renew(roster, event, previous);
+    return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
+  }
+
+  #arrive(event: EventOutline): Vacancy | undefined {
+    const { instance, atMs } = event;
+    const { registration, registeredAtMs } = instance;
+    const { name, id, version, checks, source } = registration;
+    const isAlive = event.type === 'status' && !checks && !source;
+    const roster = this.#rosterOf(instance);
+    const sites = this.#sites.get(name);
+    const site = roster.isAtRest && !sites ? undefined : findSite(roster, event);
+    sites?.set(id, site);
+    return this.#tell(roster, { type: 'arrival', atMs, id, version, site, registeredAtMs, isAlive });
   }
 
   #renew(roster: Roster, event: RegistryEvent, previous: Instance): undefined {
@@ -346,6 +356,14 @@ export class Rosters {
 export function concernsRosters({ type, instance, previous }: EventOutline): boolean {
   if (type !== 'status' || !previous) return true;
   return !isTakenAsUp(previous) || !isTakenAsUp(instance) || previous.maintenance !== instance.maintenance;
+}
+
+/** A whole fleet can recover at once. The roster already has the site of each instance that has not changed since it failed. */
+function findSite(roster: Roster, { instance, previous }: EventOutline): string | undefined {
+  const { id } = instance.registration;
+  const known = (roster.vacancies.get(id) ?? roster.notes.get(id))?.of;
+  const isCurrent = known && known.revision === previous?.revision && previous.registration === instance.registration;
+  return isCurrent ? known.site : shortSite(siteOfOutline(instance));
 }
 
 /** A spread would miss the fields of an event that are getters. */

@@ -16,7 +16,7 @@ export function addressOf({
   interfaces,
   metadata,
 }: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
-  const [main] = endpointsOf(interfaces, metadata);
+  const [main] = endpointsOf(interfaces, metadata, 1);
   return main && endpointText(main);
 }
 

@@ -280,8 +280,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'A cold start parses every registration',
     file: 'src/registry/command-executor.ts',
-    search: 'if (concernsRosters(outline)) ',
-    replacement: '',
+    search: 'this.rosters.take(event, outline);',
+    replacement: 'this.rosters.take(event);',
     caughtBy: [{ test: 'test/registry/catalog/columns.test.ts', named: 'parse no registration' }],
   },
   {

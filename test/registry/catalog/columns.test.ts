@@ -3,7 +3,7 @@ import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts
 import type { Registration } from '../../../src/model/records.ts';
 import { type Cacheable, neverRead, ObjectCache } from '../../../src/registry/catalog/object-cache.ts';
 import { PackedRegistration } from '../../../src/registry/catalog/packed-registration.ts';
-import { columnsLevel } from '../../../src/registry/levels.ts';
+import { columnsLevel, latestLevel } from '../../../src/registry/levels.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { checkInvariants } from '../../harness/invariants.ts';
 import {
@@ -55,6 +55,29 @@ test('a start, a cold start, heartbeats and a snapshot parse no registration, an
   const { instances } = state.catalog.select({ tags: ['edge'], metadata: { pod: 'pod-b' } }, 10, 0);
   expect(instances).toMatchObject([{ registration: { id: 'b', interfaces: { CLI: 'web' } } }]);
   expect(parse).toHaveBeenCalledTimes(1);
+});
+
+test('the recovery of unhealthy instances parses no registration', () => {
+  const failed = new MachineDriver();
+  failed.openTerm(1, false);
+  failed.apply({ type: 'raise-level', featureLevel: latestLevel }, '');
+  // One instance is still surplus, so the first failure leaves no vacancy.
+  const leaseIds = [1, 2, 3, 4];
+  for (const n of leaseIds) {
+    const web = { ...registration('web', `web-${n}`), interfaces: { REST: `http://10.0.0.${n}` } };
+    failed.apply({ type: 'register', registration: web, validateDependencies: false });
+    if (n === 3) failed.pass(60_000);
+  }
+  failed.pass(31_000);
+  for (const leaseId of leaseIds) failed.expire(leaseId, 'unhealthy');
+  RegistryState.inspect = undefined;
+  const state = start(bytesOf(captureOf(failed.state)).toString());
+  expect(state.rosters.of('web')[0]?.vacancies.size).toBe(3);
+  const reads = [vi.spyOn(PackedRegistration.prototype, 'parse'), vi.spyOn(PackedRegistration.prototype, 'locate')];
+  for (const leaseId of leaseIds.toReversed())
+    state.apply(state.appliedIndex + 1, entry(`r${leaseId}`, { type: 'heartbeats', leaseIds: [leaseId] }, failed));
+  expect(state.rosters.of('web')[0]?.vacancies.size).toBe(0);
+  for (const read of reads) expect(read).not.toHaveBeenCalled();
 });
 
 test('the numbers of a row are little-endian doubles', () => {
