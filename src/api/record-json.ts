@@ -1,5 +1,6 @@
 import { memoize } from '../base/memoize.ts';
 import type { InstanceRecord } from '../model/records.ts';
+import { copySetFields, isPlainRecord, optionalShownFields } from '../model/stored/fields.ts';
 import { forCache } from './cached-bytes.ts';
 import type { ElementJson } from './encoding.ts';
 import { RegistrationMemory } from './registration-memory.ts';
@@ -18,26 +19,14 @@ const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
 
 /** Returns the same text as `JSON.stringify(record)`. The fields that the registry sets need no escaping. */
 function recordJson(record: InstanceRecord): string {
-  const { status, last_heartbeat, registered_at, revision, lease_id, draining, weight, permanent, checks } = record;
-  const share = weight === undefined ? '' : `,"weight":${weight}`;
-  const maintenance = draining ? `,"draining":true${share}${record.maintenance ? ',"maintenance":true' : ''}` : share;
-  const health = `${permanent ? ',"permanent":true' : ''}${checks ? `,"checks":${JSON.stringify(checks)}` : ''}`;
-  // The instance of a source is never a candidate.
-  const role = record.candidate ? candidacyJson(record) : record.source ? sourceJson(record) : '';
-  const presumed = record.presumed ? `,"presumed":"${record.presumed}"` : '';
-  const spelling = record.consul_name ? `,"consul_name":${JSON.stringify(record.consul_name)}` : '';
-  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}${role}${presumed}${spelling}}`;
+  const { status, last_heartbeat, registered_at, revision, lease_id } = record;
+  const optional = isPlainRecord(record) ? '' : optionalJson(record);
+  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${optional}}`;
 }
 
-function sourceJson({ source, datacenter, distance, warning }: InstanceRecord): string {
-  const region = datacenter ? `,"datacenter":"${datacenter}"` : '';
-  const far = distance === undefined ? '' : `,"distance":${distance}`;
-  return `,"source":"${source}"${region}${far}${warning ? ',"warning":true' : ''}`;
-}
-
-function candidacyJson({ confirms_handover, leader, leader_token }: InstanceRecord): string {
-  const leadership = leader ? `,"leader":true,"leader_token":${leader_token}` : '';
-  return `,"candidate":true${confirms_handover ? ',"confirms_handover":true' : ''}${leadership}`;
+function optionalJson(record: InstanceRecord): string {
+  const json = JSON.stringify(copySetFields(record, optionalShownFields)).slice(1, -1);
+  return json && `,${json}`;
 }
 
 /**

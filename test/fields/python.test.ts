@@ -34,7 +34,7 @@ test('the types have every field (clients/python/src/chora_manifest_client/recor
   expect(Check).toEqual(Object.keys(checkSample).sort());
 });
 
-test('the clients take every field (clients/python/src/chora_manifest_client/client.py and sync_client.py)', () => {
+test('the clients take every field (clients/python/src/chora_manifest_client/records.py)', () => {
   const { id: _id, ...named } = sample;
   for (const [method, parameters] of Object.entries(findings.names).filter(([name]) => name.includes('.'))) {
     const fields = Object.keys(method.includes('.update') ? updateSample : named);
@@ -45,7 +45,7 @@ test('the clients take every field (clients/python/src/chora_manifest_client/cli
   }
 });
 
-describe('the test registry (clients/python/src/chora_manifest_client/testing/state.py and rest.py)', () => {
+describe('the test registry (clients/python/src/chora_manifest_client/testing/state.py)', () => {
   const resultOf = (title: string, step: string) => {
     const result = findings.steps[title]?.[step];
     if (typeof result === 'string') throw new Error(`The step "${step}" failed: ${result}`);

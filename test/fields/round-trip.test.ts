@@ -64,6 +64,18 @@ describe.each(samples)('a registration with %s', (_, body) => {
   });
 });
 
+test('the stored text has its fields in the order of the released logs', () => {
+  const order =
+    'name id version interfaces checks permanent candidate confirms_handover origin compat source datacenter distance reported metadata ttl';
+  const registration = Object.fromEntries(
+    order
+      .split(' ')
+      .map((field) => [field, true])
+      .reverse(),
+  );
+  expect(Object.keys(JSON.parse(written(registration))).join(' ')).toBe(order);
+});
+
 // `apply` rejects `confirms_handover`, because its instances send no heartbeats.
 test.each(optionalSamples.filter(([field]) => field !== 'confirms_handover'))(
   'apply notices when %s is added or removed (src/cli/apply/changed-fields.ts)',

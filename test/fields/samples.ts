@@ -63,7 +63,7 @@ export const optionalSamples: readonly (readonly [field: string, body: Registrat
   ['confirms_handover', { ...plainSample, candidate: true, confirms_handover: true }],
 ];
 
-/** Each optional field also comes alone, because the fast paths for plain records ask for each field by name. */
+/** Each optional field also comes alone, so that no fast path takes its record for a plain one. */
 export const samples: readonly (readonly [title: string, body: RegistrationBody])[] = [
   ['every field', sample],
   ['no optional field', plainSample],

@@ -220,6 +220,14 @@ class Blocks(Base):
             expected = [str(each).replace("[Lead]", "[AsyncLead]") for each in blocking.parameters.values()]
             self.assertEqual([str(each) for each in other.parameters.values()], expected)
 
+    def test_an_unknown_keyword_is_a_type_error(self) -> None:
+        for name in ("register", "registered", "register_async", "registered_async"):
+            with self.subTest(name), self.assertRaisesRegex(TypeError, "unexpected keyword argument 'permanant'"):
+                result = getattr(self.client, name)("s", "1.0.0", {"CLI": "s"}, permanant=True)
+                if name == "register_async":
+                    asyncio.run(result)
+        self.assertEqual(self.registry.listed, {})
+
     def test_the_asynchronous_form_does_the_same(self) -> None:
         async def main() -> None:
             async with self.client.registered_async("s", "1.0.0", {"CLI": "s"}) as instance:

@@ -4,6 +4,7 @@ import { borrowBuffer } from '../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { copySetFields, isPlainRecord, optionalShownFields } from '../../model/stored/fields.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
 import { forCache } from '../cached-bytes.ts';
@@ -24,6 +25,11 @@ const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =
 /** Caches each record's encoding as an element of `instances`, including the tag and the length. */
 const elements = new WeakMap<InstanceRecord, Uint8Array>();
 
+/** The optional fields that `recordBytes` does not encode by name. */
+const otherFields = optionalShownFields.filter(
+  (name) => !['draining', 'weight', 'permanent', 'checks', 'maintenance'].includes(name),
+);
+
 /**
  * Encodes a record as `manifest.v1.Instance`. The cached registration and the changing fields are encoded separately,
  * which works because protobuf merges concatenated messages.
@@ -35,16 +41,8 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
     instance.serialize({ status, last_heartbeat, revision, draining, weight, permanent, checks }),
   ];
   if (record.maintenance) parts.push(instance.serialize({ maintenance: true }));
-  if (record.candidate) {
-    const { candidate, confirms_handover, leader, leader_token } = record;
-    parts.push(instance.serialize({ candidate, confirms_handover, leader, leader_token }));
-  }
-  if (record.source) {
-    const { source, datacenter, distance, warning } = record;
-    parts.push(instance.serialize({ source, datacenter, distance, warning }));
-  }
-  if (record.presumed) parts.push(instance.serialize({ presumed: record.presumed }));
-  if (record.consul_name) parts.push(instance.serialize({ consul_name: record.consul_name }));
+  const others = isPlainRecord(record) ? [] : otherFields.filter((name) => record[name] !== undefined);
+  if (others.length > 0) parts.push(instance.serialize(copySetFields(record, others)));
   return Buffer.concat(parts);
 }
 

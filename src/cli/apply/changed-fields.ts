@@ -5,9 +5,15 @@ import { foundKeys } from '../../model/checks/mcp-findings.ts';
 import { positionOfMcp } from '../../model/checks/mcp-tools.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { optionalClientFields } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
 import { isObject } from './input-files.ts';
 import type { FileEntry } from './services-file.ts';
+
+/** `permanent` and `checks` have rules of their own, and no permanent instance has `confirms_handover`. */
+const comparedByValue = optionalClientFields.filter(
+  (name) => !['permanent', 'checks', 'confirms_handover'].includes(name),
+);
 
 /** The fields in which a record differs from an entry, as far as a read shows it. */
 export function changedFields({ body, complete }: FileEntry, record: InstanceRecord): readonly string[] {
@@ -21,7 +27,9 @@ export function changedFields({ body, complete }: FileEntry, record: InstanceRec
     metadata: JSON.stringify({ ...complete.metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
     permanent: record.permanent === true,
-    candidate: complete.candidate === record.candidate,
+    ...Object.fromEntries(
+      comparedByValue.map((name) => [name, sortedJson([complete[name]]) === sortedJson([record[name]])]),
+    ),
     checks: checks.length === listed.length && checks.every((check, at) => isSameCheck(check, listed[at])),
   };
   return Object.entries(isSame).flatMap(([field, same]) => (same ? [] : field));

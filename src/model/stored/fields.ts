@@ -1,6 +1,6 @@
 /**
- * The table of an instance's fields. Validation, feature levels, watches, the APIs and the web UI derive their lists of
- * fields from it. A few hot functions name the fields themselves, and `test/fields/` checks those.
+ * The table of an instance's fields. Validation, the log, feature levels, watches, the APIs and the web UI derive their
+ * lists of fields from it. `test/fields/` checks the places that cannot import it, such as the `.proto` files.
  */
 
 import { type Check, isProbed } from '../checks/checks.ts';
@@ -18,6 +18,11 @@ export type ShownField = keyof InstanceRecord;
 export type StoredField = keyof Registration;
 
 export type UpdatableField = Exclude<keyof InstanceUpdate, 'name' | 'id' | 'lease_id'>;
+
+/** A field that a client may send, and that most registrations lack. */
+export type OptionalClientField = {
+  [Name in StoredField]-?: undefined extends Registration[Name] ? Name : never;
+}[StoredField & keyof RegistrationBody];
 
 /**
  * Who gives a field its value. A `client` sends it in a registration, and a `member` adds it to a registration before
@@ -58,7 +63,8 @@ type RowOf<Name> = {
   readonly setBy: SetterOf<Name>;
 } & Flag<'isOptional', undefined extends ValueOf<Name> ? true : false> &
   Flag<'isUpdatable', Name extends UpdatableField ? true : false> &
-  Flag<'isHidden', Name extends ShownField ? false : true>;
+  Flag<'isHidden', Name extends ShownField ? false : true> &
+  (Name extends OptionalClientField ? { readonly description: string } : unknown);
 
 export interface Field {
   readonly type: 'string' | 'number' | 'boolean' | 'object' | 'array';
@@ -71,6 +77,8 @@ export interface Field {
   readonly isUpdatable?: true;
   /** No read returns a hidden field. */
   readonly isHidden?: true;
+  /** The OpenAPI document shows this text for an `OptionalClientField` in a response. */
+  readonly description?: string;
 }
 
 /** The rows are in the order in which a record has its fields. */
@@ -89,10 +97,34 @@ export const fields: Readonly<Record<FieldName, Field>> = {
   draining: { type: 'boolean', level: 5, setBy: 'operator', isOptional: true },
   weight: { type: 'number', level: 5, setBy: 'operator', isOptional: true },
   maintenance: { type: 'boolean', level: 9, setBy: 'registry', isOptional: true },
-  permanent: { type: 'boolean', level: 8, setBy: 'client', isOptional: true },
-  checks: { type: 'array', level: 8, setBy: 'client', isOptional: true },
-  candidate: { type: 'boolean', level: 9, setBy: 'client', isOptional: true },
-  confirms_handover: { type: 'boolean', level: 9, setBy: 'client', isOptional: true },
+  permanent: {
+    type: 'boolean',
+    level: 8,
+    setBy: 'client',
+    isOptional: true,
+    description: 'true: the instance stays until it is deregistered. Otherwise absent.',
+  },
+  checks: {
+    type: 'array',
+    level: 8,
+    setBy: 'client',
+    isOptional: true,
+    description: 'The health checks of the instance. Absent if it has none.',
+  },
+  candidate: {
+    type: 'boolean',
+    level: 9,
+    setBy: 'client',
+    isOptional: true,
+    description: 'true: the instance takes part in the election of a leader. Otherwise absent.',
+  },
+  confirms_handover: {
+    type: 'boolean',
+    level: 9,
+    setBy: 'client',
+    isOptional: true,
+    description: 'true: the next leader waits until this one has confirmed that it has stopped. Otherwise absent.',
+  },
   leader: { type: 'boolean', level: 9, setBy: 'registry', isOptional: true },
   leader_token: { type: 'number', level: 9, setBy: 'registry', isOptional: true },
   source: { type: 'string', level: 9, setBy: 'member', isOptional: true },
@@ -146,6 +178,12 @@ export const clientFields = namesWhere<StoredField & keyof RegistrationBody>(({ 
 /** The stored fields that most registrations lack. */
 export const optionalStoredFields = namesWhere<StoredField>((field) => isStored(field) && field.isOptional);
 
+export const optionalClientFields = namesWhere<OptionalClientField>(
+  ({ setBy, isOptional }) => setBy === 'client' && isOptional,
+);
+
+export const optionalShownFields = shownFields.filter((name) => fields[name].isOptional);
+
 export const updatableFields = namesWhere<UpdatableField>(({ isUpdatable }) => isUpdatable);
 
 /** The fields that a client can change only by registering the instance again. */
@@ -176,9 +214,28 @@ export const comparedFields: readonly ShownField[] = [
   'presumed',
 ];
 
+const plainRegistrationKeys = clientFields.length - optionalClientFields.length;
+const plainRecordKeys = shownFields.length - optionalShownFields.length;
+
 /** Whether a registration has none of the optional fields, as most do. */
 export function isPlain(registration: Registration): boolean {
+  // Counting the keys is several times faster than looking up each absent field.
+  if (Object.keys(registration).length === plainRegistrationKeys) return true;
   return optionalStoredFields.every((name) => registration[name] === undefined);
+}
+
+/** Whether a record has only the keys that all records have. */
+export function isPlainRecord(record: InstanceRecord): boolean {
+  return Object.keys(record).length === plainRecordKeys;
+}
+
+/** Copies the named fields in their order, except those that are absent or `false`. */
+export function copySetFields<T>(from: T, names: readonly (keyof T)[], to: object = {}): object {
+  for (const name of names) {
+    const value = from[name];
+    if ((value ?? false) !== false) (to as T)[name] = value;
+  }
+  return to;
 }
 
 /** From this level on, the registry stores external nodes, and the definitions of the catalog's checks. */

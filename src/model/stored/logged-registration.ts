@@ -1,5 +1,6 @@
 import { processBudget } from '../../base/runtime/memory-budget.ts';
 import type { Metadata, Registration, Ttl } from '../records.ts';
+import { copySetFields, isPlain, optionalClientFields, optionalStoredFields, type StoredField } from './fields.ts';
 import { estimateMemory } from './memory-estimate.ts';
 import { type End, MetadataInterner, parsedWithEnd } from './metadata-interner.ts';
 
@@ -17,17 +18,6 @@ class LoggedRegistration implements Registration {
   readonly interfaces: Registration['interfaces'];
   readonly metadata: Metadata;
   readonly ttl: Ttl;
-  // These fields use `declare`, so that they take no memory in the many instances that do not have them.
-  declare readonly checks?: Registration['checks'];
-  declare readonly permanent?: Registration['permanent'];
-  declare readonly candidate?: Registration['candidate'];
-  declare readonly confirms_handover?: Registration['confirms_handover'];
-  declare readonly origin?: Registration['origin'];
-  declare readonly compat?: Registration['compat'];
-  declare readonly source?: Registration['source'];
-  declare readonly datacenter?: Registration['datacenter'];
-  declare readonly distance?: Registration['distance'];
-  declare readonly reported?: Registration['reported'];
   /**
    * The whole text, or its shared end if `startOf` reproduces the rest. The field is private, so that it is omitted when
    * a registration is compared, copied or printed.
@@ -45,10 +35,9 @@ class LoggedRegistration implements Registration {
     this.interfaces = interfaces;
     this.metadata = metadata;
     this.ttl = ttl;
-    if (checks || permanent) Object.assign(this, { checks, permanent, origin, compat });
-    if (registration.candidate || registration.confirms_handover) {
-      Object.assign(this, { candidate: registration.candidate, confirms_handover: registration.confirms_handover });
-    }
+    // The class declares no optional field, so that those take no memory in the many instances that do not have them.
+    if (!end && !isPlain(registration)) copySetFields(registration, optionalClientFields, this);
+    if (checks || permanent) Object.assign(this, { origin, compat });
     if (registration.source) {
       const { source, reported, datacenter, distance } = registration;
       Object.assign(this, { compat, source, reported }, datacenter && { datacenter, distance });
@@ -148,29 +137,19 @@ function checkWhole(registration: Registration): void {
   if (!isWhole) throw new Error('A committed registration is incomplete.');
 }
 
+/** The order of the optional fields in the text. Released logs have three of them in another place than the table has. */
+const textOrder = [
+  ...new Set<StoredField>(['checks', ...optionalClientFields, 'origin', 'compat', ...optionalStoredFields]),
+];
+
 /**
  * Encodes a registration as JSON with a fixed order of fields. `metadata` and `ttl` come last, so that
  * `MetadataInterner` can share them between instances.
  */
 export function written(registration: Registration): string {
-  const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
-  const { candidate, confirms_handover, source, datacenter, distance, reported } = registration;
-  return JSON.stringify({
-    name,
-    id,
-    version,
-    interfaces,
-    checks,
-    permanent,
-    candidate,
-    confirms_handover,
-    origin,
-    compat,
-    source,
-    datacenter,
-    distance,
-    reported,
-    metadata,
-    ttl,
-  });
+  const { name, id, version, interfaces, metadata, ttl } = registration;
+  if (isPlain(registration)) return JSON.stringify({ name, id, version, interfaces, metadata, ttl });
+  const ordered: Record<string, unknown> = { name, id, version, interfaces };
+  for (const field of textOrder) if (registration[field] !== undefined) ordered[field] = registration[field];
+  return JSON.stringify(Object.assign(ordered, { metadata, ttl }));
 }

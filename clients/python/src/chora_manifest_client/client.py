@@ -35,13 +35,14 @@ from .locks.lock import AsyncLock, OnLost
 from .locks.lock_records import LockRecord
 from .locks.term import AsyncLead
 from .lookups import Lookup
+from .optional_fields import check_keywords, lists_optional_fields
 from .records import (
-    Check,
     DependencyGraph,
     FigureHistory,
     HealthReport,
     HistoryPage,
     Maintenance,
+    OptionalFields,
     Overview,
     SearchHit,
     ServiceDependencies,
@@ -138,6 +139,7 @@ class ManifestClient(SyncManifestClient):
         service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._environment)
         return port_block(self.registered_async, service, port)
 
+    @lists_optional_fields
     async def register_async(
         self,
         name: str,
@@ -147,16 +149,14 @@ class ManifestClient(SyncManifestClient):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
-        checks: Optional[Iterable[Check]] = None,
-        permanent: bool = False,
-        candidate: bool = False,
-        confirms_handover: Optional[bool] = None,
+        **fields: Unpack[OptionalFields],
     ) -> str:
         """See ``register``."""
-        register = functools.partial(self.register, name, version, interfaces, metadata, instance_id=instance_id)
-        register = functools.partial(register, candidate=candidate, confirms_handover=confirms_handover)
-        return await self._in_thread(functools.partial(register, ttl=ttl, checks=checks, permanent=permanent))
+        return await self._in_thread(
+            lambda: self.register(name, version, interfaces, metadata, instance_id=instance_id, ttl=ttl, **fields)
+        )
 
+    @lists_optional_fields
     def registered_async(
         self,
         name: str,
@@ -166,10 +166,6 @@ class ManifestClient(SyncManifestClient):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
-        checks: Optional[Iterable[Check]] = None,
-        permanent: bool = False,
-        candidate: bool = False,
-        confirms_handover: Optional[bool] = None,
         lead: Optional[AsyncLead] = None,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
@@ -177,13 +173,14 @@ class ManifestClient(SyncManifestClient):
         on_reregistered: Optional[Callable[[str], HookResult]] = None,
         handle_signals: bool = False,
         keep_trying: bool = False,
+        **fields: Unpack[OptionalFields],
     ) -> AsyncRegisteredInstance:
         """See ``registered``; for ``async with``. Hooks may be coroutine functions.
 
         ``lead`` is a coroutine function. It runs as a task, which is cancelled when the term ends.
         """
-        election = kept_election(candidate, confirms_handover, lead)
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
+        check_keywords("registered_async", fields)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, kept_election(fields, lead))
         manager = AsyncHeartbeatManager(
             self,
             name,

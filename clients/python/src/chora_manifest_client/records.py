@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, Iterable, List, Optional
 
 from .causes import ClusterEvent, Judged, ServiceFact
 from .typed_dict import TypedDict
@@ -61,6 +61,15 @@ class CheckRecord(_CheckBase, _CheckOptions):
     output: str
     #: When it got its status.
     since: str
+
+
+class OptionalFields(TypedDict, total=False):
+    """The fields of a registration that ``register`` and ``registered`` take as keywords, and that most instances lack."""
+
+    checks: Optional[Iterable[Check]]
+    permanent: bool
+    candidate: bool
+    confirms_handover: Optional[bool]
 
 
 class _ServiceRecordBase(TypedDict):

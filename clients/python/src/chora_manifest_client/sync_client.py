@@ -34,12 +34,13 @@ from .locks.lock_calls import LockCalls
 from .locks.term import Lead
 from .lookups import LookupCalls, lookup_in
 from .member import Query, Request, not_a_registry
+from .optional_fields import check_keywords, fields_to_send, lists_optional_fields
 from .own_environment import checked_environment, where_of
 from .records import (
-    Check,
     DependencyGraph,
     FigureHistory,
     HealthReport,
+    OptionalFields,
     Overview,
     SearchHit,
     ServiceDependencies,
@@ -124,6 +125,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         self._leases = Leases(self._calls, self._environment)
         fork_safety.watch(self)
 
+    @lists_optional_fields
     def register(
         self,
         name: str,
@@ -133,10 +135,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
-        checks: Optional[Iterable[Check]] = None,
-        permanent: bool = False,
-        candidate: bool = False,
-        confirms_handover: Optional[bool] = None,
+        **fields: Unpack[OptionalFields],
     ) -> str:
         """Registers an instance of a service. It stays registered while it sends heartbeats, every 10 seconds by default.
 
@@ -171,11 +170,12 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             OutcomeUnknownError: it was not confirmed. Register again with ``details["instance_id"]`` as ``instance_id``.
             UnavailableError: no member could be reached.
         """
-        election = {"candidate": candidate, "confirms_handover": confirms_handover}
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
+        check_keywords("register", fields)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, fields)
         self._leases.register(name, own_id, body)
         return own_id
 
+    @lists_optional_fields
     def registered(
         self,
         name: str,
@@ -185,10 +185,6 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
-        checks: Optional[Iterable[Check]] = None,
-        permanent: bool = False,
-        candidate: bool = False,
-        confirms_handover: Optional[bool] = None,
         lead: Optional[Lead] = None,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
@@ -196,6 +192,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         on_reregistered: Optional[Callable[[str], HookResult]] = None,
         handle_signals: bool = False,
         keep_trying: bool = False,
+        **fields: Unpack[OptionalFields],
     ) -> RegisteredInstance:
         """Registers an instance for a ``with`` block, sends its heartbeats, and deregisters it at the end of the block.
 
@@ -222,8 +219,8 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
 
         For the other arguments and the errors see ``register``.
         """
-        election = kept_election(candidate, confirms_handover, lead)
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
+        check_keywords("registered", fields)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, kept_election(fields, lead))
         manager = HeartbeatManager(
             self,
             name,
@@ -640,11 +637,12 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         return f"{type(self).__name__}({urls!r})"
 
 
-def kept_election(candidate: bool, confirms_handover: Optional[bool], lead: object) -> Dict[str, bool]:
-    """The fields with which a kept registration takes part in the election."""
+def kept_election(fields: OptionalFields, lead: object) -> Dict[str, Any]:
+    """Returns the optional fields of a kept registration, in which a candidate confirms its handovers by default."""
+    candidate, confirms_handover = fields.get("candidate"), fields.get("confirms_handover")
     if lead is not None and not candidate:
         raise ValidationError("validation_error", "lead would never be called. Pass candidate=True too.", field="lead")
-    return {"candidate": candidate, "confirms_handover": candidate if confirms_handover is None else confirms_handover}
+    return {**fields, "confirms_handover": candidate if confirms_handover is None else confirms_handover}
 
 
 def registration_body(
@@ -654,9 +652,7 @@ def registration_body(
     metadata: Optional[Mapping[str, Any]],
     instance_id: Optional[str],
     ttl: Optional[Mapping[str, float]],
-    checks: Optional[Iterable[Check]] = None,
-    permanent: bool = False,
-    election: Optional[Mapping[str, Optional[bool]]] = None,
+    optional: Mapping[str, Any],
 ) -> Tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
     name = arguments.service_name(name)
@@ -666,16 +662,7 @@ def registration_body(
     # An id that exists before the request is sent makes it safe to repeat.
     own_id = arguments.instance_id(f"{name}-{secrets.token_hex(4)}" if instance_id is None else instance_id)
     fields = _given(version=version, interfaces=interfaces, metadata=metadata, ttl=ttl)
-    # These fields are omitted by default, because older registries reject them.
-    if listed := arguments.checks(checks):
-        fields["checks"] = listed
-    if permanent:
-        fields["permanent"] = permanent
-    fields.update({field: value for field, value in (election or {}).items() if value})
-    # ``lead`` accepts a candidate that has declined the safe handover, but not one that has forgotten it.
-    if election and election["candidate"] and election["confirms_handover"] is False:
-        fields["confirms_handover"] = False
-    return own_id, arguments.json_body({"name": name, "id": own_id, **fields})
+    return own_id, arguments.json_body({"name": name, "id": own_id, **fields, **fields_to_send(optional)})
 
 
 def _given(version: Optional[str], **objects: Optional[Mapping[str, Any]]) -> Dict[str, Any]:

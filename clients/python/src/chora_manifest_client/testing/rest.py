@@ -16,14 +16,14 @@ from urllib.parse import parse_qs, unquote, urlencode
 
 from .. import clock
 from .._version import __version__
-from ..records import FigureValues
+from ..records import FigureValues, OptionalFields
 from .http_calls import Call, Query, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .lock_rest import LockApi
 from .overview import failed_regions, problems_of
 from .past_changes import history_page
 from .regions import region_in
 from .search import search_hits
-from .state import READ_ONLY, Filter, Record, Rejection, State, invalid, time_text, valid_id, valid_name
+from .state import OPTIONAL_FIELDS, READ_ONLY, Filter, Record, Rejection, State, invalid, time_text, valid_id, valid_name
 from .versions import is_range, precedence
 from .warnings import warnings_for
 from .watches import watch
@@ -39,11 +39,11 @@ _READ = ("consistency", "fields")
 _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
-    "lease_id", "draining", "weight", "permanent", "checks", "candidate", "confirms_handover", "leader", "leader_token",
+    "lease_id", "draining", "weight", *OPTIONAL_FIELDS, "leader", "leader_token",
     "source", "datacenter", "distance", "maintenance", "warning", "presumed", "consul_name",
 )  # fmt: skip
 #: Only a new registration changes these fields.
-_FIXED = ("ttl", "checks", "permanent", "candidate", "confirms_handover")
+_FIXED = ("ttl", *OptionalFields.__annotations__)
 _OF_DRAIN = ("reason", "min_up", "force")
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _READS = ("health", "cluster", "watch", "dependencies", "catalog", "overview", "history", "search")

@@ -39,8 +39,10 @@ READ_ONLY = (
     "status", "last_heartbeat", "registered_at", "revision", "lease_id", "heartbeat_interval", "heartbeat_timeout",
     "warnings", "draining", "weight", "presumed", *LEADER_FIELDS,
 )  # fmt: skip
+#: The keys of ``OptionalFields``, in the order in which the registry lists them.
+OPTIONAL_FIELDS = ("permanent", "checks", "candidate", "confirms_handover")
 #: A record has these fields of a registration only if they are true.
-_FLAGS = ("permanent", "candidate", "confirms_handover")
+_FLAGS = tuple(name for name in OPTIONAL_FIELDS if name != "checks")
 _MAX_RECORD_BYTES = 10 * 1024
 #: Of interfaces, tags and dependencies.
 _MAX_ITEMS = 256
@@ -557,9 +559,7 @@ def concerns(event: Event, conditions: Filter) -> bool:
 def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
     record, previous = dict(event.record), event.previous
     if previous is not None:
-        names: Tuple[str, ...]
-        names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE, "permanent", "checks")
-        names += ("candidate", "confirms_handover", "leader")
+        names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE, *OPTIONAL_FIELDS, "leader")
         record["changed"] = [name for name in names if record.get(name) != previous.get(name)]
         if record["status"] == previous["status"] and record.get("presumed") != previous.get("presumed"):
             record["changed"].append("presumed")
@@ -623,7 +623,7 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
     if not isinstance(body, dict):
         raise Rejection(400, "validation_error", "The request body must be a JSON object.")
     for name in body:
-        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", "checks", *_FLAGS, *READ_ONLY):
+        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", *OPTIONAL_FIELDS, *READ_ONLY):
             raise invalid(name, "is not a known field; omit it, or put it under metadata")
     service = valid_name(body.get("name"))
     version = body.get("version")

@@ -20,7 +20,12 @@ import type {
   WatchedRecord,
 } from '../../../../model/records.ts';
 import { presumptions } from '../../../../model/records.ts';
-import { comparedFields } from '../../../../model/stored/fields.ts';
+import {
+  comparedFields,
+  fields,
+  type OptionalClientField,
+  optionalClientFields,
+} from '../../../../model/stored/fields.ts';
 import { callReportBody } from '../../../../model/validation/call-report-request.ts';
 import { expectationBody } from '../../../../model/validation/expectation-request.ts';
 import {
@@ -31,7 +36,7 @@ import {
   targetBody,
   updateBody,
 } from '../../../../model/validation/registration-schemas.ts';
-import { count, fieldsOf, timestamp } from '../fields.ts';
+import { count, type Fields, fieldsOf, timestamp } from '../fields.ts';
 import { errorCode, id, leaseId, name, revision, status, version, weight } from './common-fields.ts';
 
 const ttl = fieldsOf<Ttl>()({
@@ -59,6 +64,15 @@ const check = fieldsOf<CheckRecord>()({
   since: timestamp.describe('When the check got its status.'),
 }).describe('A health check and its result.');
 
+/** A response has these fields in the same form as a registration, except that each check also has its result. */
+const optionalClientSchemas = Object.fromEntries(
+  optionalClientFields.map((field) => {
+    const schema =
+      field === 'checks' ? z.array(check).optional() : (registrationBody as unknown as z.ZodObject).shape[field];
+    return [field, schema.describe(fields[field].description)];
+  }),
+) as Fields<Pick<InstanceRecord, OptionalClientField>>;
+
 const record = {
   name,
   id,
@@ -85,16 +99,7 @@ const record = {
     .describe(
       "true: the drain is Consul's maintenance mode, so DNS and xDS never return the instance. Otherwise absent.",
     ),
-  permanent: z.boolean().optional().describe('true: the instance stays until it is deregistered. Otherwise absent.'),
-  checks: z.array(check).optional().describe('The health checks of the instance. Absent if it has none.'),
-  candidate: z
-    .boolean()
-    .optional()
-    .describe('true: the instance takes part in the election of a leader. Otherwise absent.'),
-  confirms_handover: z
-    .boolean()
-    .optional()
-    .describe('true: the next leader waits until this one has confirmed that it has stopped. Otherwise absent.'),
+  ...optionalClientSchemas,
   leader: z
     .boolean()
     .optional()
