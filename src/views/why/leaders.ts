@@ -7,7 +7,6 @@ import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import { readReason, writeReason } from '../../model/causes/recorded-reasons.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { Environment } from '../../model/records.ts';
 import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
@@ -16,6 +15,7 @@ import { isRemoval } from '../../roster/sightings.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';
+import { environmentOf } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { clauseOf, labelOf, listOf, sentence, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
@@ -80,10 +80,6 @@ export async function findLeaders(
   const leaders: Leadership[] = [];
   for (const group of groups.byElection.values()) leaders.push(await reader.run(describing(group, circumstances)));
   return leaders.sort((one, other) => (one.environment ?? '').localeCompare(other.environment ?? ''));
-}
-
-function environmentOf({ registration }: Instance): Environment | undefined {
-  return registration.metadata.environment;
 }
 
 function* groupingCandidates(

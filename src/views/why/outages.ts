@@ -74,7 +74,7 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
   return best;
 }
 
-function environmentOf({ registration }: Instance): Environment | undefined {
+export function environmentOf({ registration }: Instance): Environment | undefined {
   return registration.metadata.environment;
 }
 

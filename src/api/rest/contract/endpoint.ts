@@ -101,3 +101,7 @@ export function readResponses(
     304: { description: 'Not modified: the response that If-None-Match names is still current.', headers },
   } as const satisfies Endpoint['responses'];
 }
+
+export function responding(description: string, schema: Parameters<typeof json>[0]): Endpoint['responses'] {
+  return { 200: { description, headers: ['Cache-Control'], content: json(schema) } };
+}

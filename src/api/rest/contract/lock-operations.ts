@@ -4,7 +4,7 @@ import { claimId, knownClaimState, locksCursor } from '../../../model/locks/lock
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { serviceName } from '../../../model/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
-import { type Endpoint, json, type OwnParameter } from './endpoint.ts';
+import { type Endpoint, json, type OwnParameter, responding } from './endpoint.ts';
 
 const ofLocks = { group: 'Locks', prefixes: ['/v1', ''] } as const satisfies Partial<Endpoint>;
 
@@ -29,10 +29,6 @@ const claimParameters: readonly OwnParameter[] = [
 ];
 
 const ofClaims = { ...ofLocks, path: '/locks/{name}/claims/{id}', ownParameters: claimParameters } as const;
-
-function responding(description: string, schema: Parameters<typeof json>[0]): Endpoint['responses'] {
-  return { 200: { description, headers: ['Cache-Control'], content: json(schema) } };
-}
 
 export const claimLock = {
   ...ofClaims,

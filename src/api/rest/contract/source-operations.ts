@@ -3,7 +3,7 @@
 import { maxItemsPerChange } from '../../../model/sources/sources.ts';
 import { sourceName } from '../../../model/validation/source-requests.ts';
 import { operations } from '../../operations.ts';
-import { type Endpoint, json, type OwnParameter } from './endpoint.ts';
+import { type Endpoint, json, type OwnParameter, responding } from './endpoint.ts';
 
 const ofSources = { group: 'Sources', prefixes: ['/v1', ''] } as const satisfies Partial<Endpoint>;
 
@@ -16,10 +16,6 @@ const name: OwnParameter = {
 };
 
 const ofSource = { ...ofSources, path: '/sources/{name}', ownParameters: [name] } as const;
-
-function responding(description: string, schema: Parameters<typeof json>[0]): Endpoint['responses'] {
-  return { 200: { description, headers: ['Cache-Control'], content: json(schema) } };
-}
 
 export const openSource = {
   ...ofSource,

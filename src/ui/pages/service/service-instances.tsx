@@ -23,7 +23,7 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { type ShownVerdict, shownCalls } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
-import { count } from '../../parts/words.ts';
+import { capitalised, count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
 import type { Action } from './actions/actions.ts';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
@@ -184,8 +184,7 @@ function titleOfUpkeep(instances: readonly InstanceRecord[]): string {
   const used = new Set<string>(
     instances.map((each) => (each.source ? 'source' : endsWithLease(each) ? 'lease' : 'checks')),
   );
-  const title = ['lease', 'checks', 'source'].filter((each) => used.has(each)).join(' or ') || 'lease';
-  return title.charAt(0).toUpperCase() + title.slice(1);
+  return capitalised(['lease', 'checks', 'source'].filter((each) => used.has(each)).join(' or ') || 'lease');
 }
 
 function isEqual(one: Ttl, other: Ttl): boolean {
