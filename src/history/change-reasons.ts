@@ -1,6 +1,6 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
 import type { CheckState } from '../model/checks/checks.ts';
-import { heartbeatsMissing } from '../model/checks/checks.ts';
+import { silenceCodeOf } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { agentCheckId, isSilence, nodeNameOf } from '../model/nodes/nodes.ts';
 import { noResult } from '../registry/check-states.ts';
@@ -44,7 +44,7 @@ function failingCheck(
     if (!check || !state) continue;
     const node = check.id === agentCheckId && isSilence(state) ? nodeNameOf(registration) : undefined;
     if (node !== undefined) return writeReason({ kind: 'agent-silent', node });
-    if (check.type === 'ttl' && state.output === heartbeatsMissing.output) return noHeartbeat;
+    if (silenceCodeOf(check.type, state.output) === 'ttl_expired') return noHeartbeat;
     return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });
   }
   return undefined;

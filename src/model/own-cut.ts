@@ -5,7 +5,7 @@
  * `test/client-cases/own-cut-cases.json`.
  */
 
-import { type CheckRecord, heartbeatsMissing, isProbed } from './checks/checks.ts';
+import { type CheckRecord, silenceCodeOf } from './checks/checks.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from './records.ts';
 import { isTakenAsUp } from './traffic.ts';
 
@@ -23,9 +23,6 @@ const shortestCutMs = 5_000;
  * be one whose failure has not arrived yet.
  */
 export const catchUpMs = 1_000;
-
-/** The outputs of a member's probe that did not reach the host. */
-const unreached = /^No (?:connection within|route to)/;
 
 export function countsAsCut({ fromMs, untilMs }: OwnCut): boolean {
   return untilMs - fromMs >= shortestCutMs;
@@ -54,7 +51,7 @@ export function isLastResortAfter({ type, record }: Pick<ChangeEvent, 'type' | '
 
 /** Returns whether a failed check shows only that its host and the registry did not reach each other. */
 export function showsSilence({ type, output }: Pick<CheckRecord, 'type' | 'output'>): boolean {
-  return isProbed({ type }) ? unreached.test(output) : type === 'ttl' && output === heartbeatsMissing.output;
+  return silenceCodeOf(type, output) !== undefined;
 }
 
 /** The last heartbeat of an instance can be one interval older than its silence. */

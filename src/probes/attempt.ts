@@ -1,7 +1,7 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { trusting } from '../base/trust.ts';
-import type { Check, CheckResult } from '../model/checks/checks.ts';
+import { type Check, type CheckResult, silenceOutputs } from '../model/checks/checks.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { type Redirect, withRedirect } from './redirects.ts';
 import { trustedAuthorities } from './trusted-authorities.ts';
@@ -47,8 +47,8 @@ export class Attempt {
 
   /** The result of a probe whose time ends while it waits for the target. */
   get timedOut(): CheckResult {
-    const awaited = this.#sockets.at(-1)?.connecting ? 'connection' : 'response';
-    const output = `No ${awaited} within ${this.check.timeout} s`;
+    const problem = this.#sockets.at(-1)?.connecting ? silenceOutputs.connect_timeout : 'No response within';
+    const output = `${problem} ${this.check.timeout} s`;
     return withRedirect({ status: 'critical', output }, this.redirect, this.check);
   }
 

@@ -1,4 +1,4 @@
-import { asOutput, type ProbeResult } from '../model/checks/checks.ts';
+import { asOutput, type ProbeResult, silenceOutputs } from '../model/checks/checks.ts';
 import { maxHeaderBytes } from './http-probe.ts';
 
 /** These errors mean that this member's machine lacks something. They say nothing about the target. */
@@ -13,8 +13,8 @@ const memberErrors: Readonly<Record<string, string>> = {
 const targetErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'Connection refused',
   ECONNRESET: 'The target closed the connection',
-  EHOSTUNREACH: 'No route to the host',
-  ENETUNREACH: 'No route to the network',
+  EHOSTUNREACH: silenceOutputs.host_unreachable,
+  ENETUNREACH: silenceOutputs.network_unreachable,
   EPROTO: 'The target does not speak TLS',
   ERR_SSL_WRONG_VERSION_NUMBER: 'The target does not speak TLS',
   HPE_HEADER_OVERFLOW: `The headers of the response are larger than ${maxHeaderBytes / 1024} KiB`,

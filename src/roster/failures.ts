@@ -1,7 +1,7 @@
 /** How and when an instance has failed, as far as its own record shows. */
 
 import { shortLine } from '../base/text/printable.ts';
-import { type CheckState, heartbeatsMissing } from '../model/checks/checks.ts';
+import { type CheckState, silenceCodeOf } from '../model/checks/checks.ts';
 import { isPartOfNode } from '../model/compat.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
@@ -44,7 +44,8 @@ export function lastFailedCheckOf(instance: Instance): CheckState | undefined {
   const { checks, registration, presumed } = instance;
   return checks?.find((state, at) => {
     const hasFailed = state.status === 'critical' || (presumed === 'unhealthy' && isUnchecked(state, instance));
-    return hasFailed && !(registration.checks?.[at]?.type === 'ttl' && state.output === heartbeatsMissing.output);
+    const check = registration.checks?.[at];
+    return hasFailed && !(check && silenceCodeOf(check.type, state.output) === 'ttl_expired');
   });
 }
 

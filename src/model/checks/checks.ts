@@ -130,5 +130,26 @@ export function asOutput(text: string): string {
   return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
 }
 
+/**
+ * The outputs of the failures that show only that a host and the registry did not reach each other, by their codes. A
+ * result is stored and sent without its code, and released clients and members match these texts. So they must never change.
+ */
+export const silenceOutputs = {
+  ttl_expired: 'TTL expired',
+  connect_timeout: 'No connection within',
+  host_unreachable: 'No route to the host',
+  network_unreachable: 'No route to the network',
+} as const;
+
+type SilenceCode = keyof typeof silenceOutputs;
+
+const probeCodes = (Object.keys(silenceOutputs) as SilenceCode[]).filter((code) => code !== 'ttl_expired');
+
+/** Returns the code of a check's output, if it has one. A probe can append its timeout or a redirect to the text. */
+export function silenceCodeOf(type: CheckType, output: string): SilenceCode | undefined {
+  if (isProbed({ type })) return probeCodes.find((code) => output.startsWith(silenceOutputs[code]));
+  return type === 'ttl' && output === silenceOutputs.ttl_expired ? 'ttl_expired' : undefined;
+}
+
 /** The result of a `ttl` check whose heartbeats are overdue. */
-export const heartbeatsMissing: CheckResult = { status: 'critical', output: 'TTL expired' };
+export const heartbeatsMissing: CheckResult = { status: 'critical', output: silenceOutputs.ttl_expired };

@@ -19,6 +19,10 @@ _SHORTEST_SECONDS = 5.0
 #: be one whose failure has not arrived yet.
 _CATCH_UP_SECONDS = 1.0
 
+#: These outputs of checks never change. ``silenceOutputs`` in ``src/model/checks/checks.ts`` defines them.
+_TTL_EXPIRED = "TTL expired"
+_UNREACHED = ("No connection within", "No route to the host", "No route to the network")
+
 _HEALTH = ("status", "presumed", "checks")
 _LEADERSHIP = ("leader", "leader_token")
 
@@ -89,8 +93,8 @@ def _shows_failure(check: Mapping[str, Any], record: ServiceRecord) -> bool:
         return False
     output = str(check["output"])
     if check["type"] == "ttl":
-        return output != "TTL expired"
-    return check["type"] == "reported" or not output.startswith(("No connection within", "No route to"))
+        return output != _TTL_EXPIRED
+    return check["type"] == "reported" or not output.startswith(_UNREACHED)
 
 
 def _ttl(record: Mapping[str, Any], name: str) -> float:
