@@ -39,8 +39,7 @@ export function matchesOutline(outline: Outline, filter: InstanceFilter): boolea
 
 /** A removed instance has the status `down`, and counts as a leader if it led until its removal. */
 function matchesRemoved({ registration, leaderToken }: Instance, filter: InstanceFilter): boolean {
-  if (filter.leader !== undefined && filter.leader !== (leaderToken !== undefined)) return false;
-  return matchesRegistration(registration, 'down', filter);
+  return matchesRegistration(registration, 'down', leaderToken !== undefined, filter);
 }
 
 /** Watchers subscribe to topics, so that an event wakes only the watchers of its own topics (watch fan-out). */

@@ -385,16 +385,23 @@ export interface RenewedLease {
   readonly leaderToken?: number | undefined;
 }
 
-/** A change that a reader can see. Each has a revision of its own. */
-export interface RegistryEvent {
-  readonly type: ChangeType;
-  readonly revision: number;
+/**
+ * The fields of a packed event are getters, which a spread does not copy. The compiler knows that only about the getters
+ * of a class, so this declaration makes it reject `{ ...event }` as an event. A plain object still fits the type.
+ */
+declare class EventGetters {
+  get type(): ChangeType;
+  get revision(): number;
   /** The leader's wall clock at the change, in milliseconds since the Unix epoch. It can go backwards. */
-  readonly atMs: number;
+  get atMs(): number;
   /** The instance after the change. For `deregistered` and `expired`, it is the instance as it was last listed. */
-  readonly instance: Instance;
+  get instance(): Instance;
   /** The instance before the change, or `null` if it was not listed. */
-  readonly previous: Instance | null;
+  get previous(): Instance | null;
+}
+
+/** A change that a reader can see. Each has a revision of its own. */
+export interface RegistryEvent extends EventGetters {
   /**
    * The number of instances of the service after the change, in the region of the instance. Events that earlier
    * releases archived do not have it.

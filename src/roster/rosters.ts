@@ -367,7 +367,7 @@ function findSite(roster: Roster, { instance, previous }: EventOutline): string 
 }
 
 /** A spread would miss the fields of an event that are getters. */
-function fieldsOf({ type, revision, atMs, instance, previous, reason }: RegistryEvent): RegistryEvent {
+function fieldsOf({ type, revision, atMs, instance, previous, reason }: RegistryEvent) {
   return { type, revision, atMs, instance, previous, reason };
 }
 

@@ -2,7 +2,7 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
-import type { MetadataOutline, Outline, RegistrationOutline } from '../outline.ts';
+import { hasInterface, type MetadataOutline, type Outline, type SharedFields } from '../outline.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
@@ -11,8 +11,8 @@ import { isServing } from '../traffic.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
 export function matches(instance: Instance, filter: InstanceFilter): boolean {
-  if (filter.leader !== undefined && filter.leader !== (instance.leaderToken !== undefined)) return false;
-  return matchesRegistration(instance.registration, statusFor(instance, filter), filter);
+  const { registration, leaderToken } = instance;
+  return matchesRegistration(registration, statusFor(instance, filter), leaderToken !== undefined, filter);
 }
 
 type FilterStatus = NonNullable<InstanceFilter['status']>;
@@ -28,30 +28,47 @@ export function matchesAs(
   status: FilterStatus,
   filter: InstanceFilter,
 ): boolean {
-  if (filter.leader !== undefined && filter.leader !== (record.leader === true)) return false;
-  return matchesRegistration(record, status, filter);
+  return matchesRegistration(record, status, record.leader === true, filter);
 }
 
-/** Tests all conditions except `leader`, which a registration does not show. */
-export function matchesRegistration(registration: Registration, status: FilterStatus, filter: InstanceFilter): boolean {
+export function matchesRegistration(
+  registration: Registration,
+  status: FilterStatus,
+  isLeader: boolean,
+  filter: InstanceFilter,
+): boolean {
+  return matchesOwn(registration, status, isLeader, filter) && matchesShared(registration, filter);
+}
+
+type OwnCondition = 'status' | 'leader' | 'instance_id';
+type MetadataCondition = 'environment' | 'dependency' | 'metadata' | 'tags';
+type SharedCondition = 'services' | 'source' | 'datacenter' | 'name' | 'interface' | 'version' | MetadataCondition;
+
+// Lookups and watches both use `matchesOwn` and `matchesShared`. A new filter fails to compile until one of them takes it.
+null as unknown as keyof InstanceFilter satisfies OwnCondition | SharedCondition;
+
+/** Tests the conditions in which instances with the same profile can differ. */
+export function matchesOwn(
+  registration: Pick<Registration, 'id'>,
+  status: FilterStatus,
+  isLeader: boolean,
+  filter: Pick<InstanceFilter, OwnCondition>,
+): boolean {
   if (filter.status !== undefined && filter.status !== status) return false;
-  if (filter.instance_id !== undefined && filter.instance_id !== registration.id) return false;
-  return matchesShared(registration, filter);
+  if (filter.leader !== undefined && filter.leader !== isLeader) return false;
+  return filter.instance_id === undefined || filter.instance_id === registration.id;
 }
 
 /** Tests the conditions that the instances of one version of a service usually meet or miss together. */
-export function matchesShared(
-  registration: Omit<RegistrationOutline, 'id'> & Pick<Registration, 'interfaces'>,
-  filter: InstanceFilter,
-): boolean {
-  const { name, interfaces, metadata } = registration;
+export function matchesShared(registration: SharedFields, filter: InstanceFilter): boolean {
+  const { name, metadata } = registration;
   if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
   if (!isInEnvironment(metadata, filter.environment) && (metadata.environment || !isForLeaderOfProduction(filter)))
     return false;
-  if (filter.interface !== undefined && !Object.hasOwn(interfaces, filter.interface)) return false;
+  if (filter.interface !== undefined && !hasInterface(registration, filter.interface)) return false;
   if (filter.dependency !== undefined && !metadata.dependencies?.includes(filter.dependency)) return false;
   if (filter.version !== undefined && !isWithin(registration.version, filter.version, filter)) return false;
   if (filter.metadata !== undefined && !hasMetadata(metadata, filter.metadata)) return false;

@@ -9,7 +9,13 @@ import type { CapabilityQuery, CatalogQuery, Consistency, InstanceFilter, ListQu
 import { shortened } from '../validation/json-values.ts';
 import { parseName, parseWith } from '../validation/validation.ts';
 import type { GroupedWatchQuery } from './grouped-watch.ts';
-import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
+import {
+  catalogFilters,
+  changeTypes,
+  instanceFilters,
+  metadataParameters,
+  serviceFilters,
+} from './query-parameters.ts';
 import {
   catalogLimit,
   catalogStatus,
@@ -29,9 +35,6 @@ export const defaultCapabilityLimit = 5;
 const defaultWaitMs = 30_000;
 
 export const longPollParameters = ['index', 'wait'] as const;
-
-/** These metadata keys have a query parameter of their own, in addition to `metadata.KEY`. */
-const metadataParameters = ['region', 'owner'] as const;
 
 const metadataPrefix = 'metadata.';
 
@@ -96,7 +99,7 @@ export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     metadata: metadataOf(raw),
     limit: optional(raw, 'limit', catalogLimit),
     cursor: single(raw, 'cursor'),
-  };
+  } satisfies Readonly<Record<keyof CatalogQuery, unknown>>;
 }
 
 /** Works like `parseInstanceFilter`, and also parses the parameters of a history query. */
@@ -198,7 +201,7 @@ export function parseConsistency(value: unknown): Consistency {
 function metadataOf(raw: Raw): Readonly<Record<string, string>> | undefined {
   const conditions = new Map<string, string>();
   for (const name of Object.keys(raw)) {
-    const isDirect = metadataParameters.some((parameter) => parameter === name);
+    const isDirect = metadataParameters.includes(name);
     if (!isDirect && !name.startsWith(metadataPrefix)) continue;
     const key = isDirect ? name : name.slice(metadataPrefix.length);
     // The length is checked first, because the other error messages contain the key.

@@ -103,6 +103,9 @@ export const filterParameters = {
 
 export type FilterParameter = keyof typeof filterParameters;
 
+// A new filter fails to compile here until it has its parameter.
+null as unknown as keyof InstanceFilter satisfies (typeof filterParameters)[FilterParameter]['field'];
+
 /**
  * These filters select services. All other filters select instances, so they also apply to the lookup of a single
  * service.
@@ -111,6 +114,11 @@ export const serviceFilters = ['service', 'name'] as const satisfies readonly Fi
 
 export const instanceFilters = (Object.keys(filterParameters) as FilterParameter[]).filter(
   (name) => !serviceFilters.some((other) => other === name),
+);
+
+/** These metadata keys have a query parameter of their own, in addition to `metadata.KEY`. */
+export const metadataParameters: readonly string[] = instanceFilters.filter(
+  (name) => filterParameters[name].field === 'metadata' && name !== 'metadata.KEY',
 );
 
 /**
@@ -170,7 +178,7 @@ export function checkFilters(query: Query): void {
     // The hint lists only filters, and omits parameters such as `offset` that only some calls accept.
     const filters = new Set(Object.values(filterParameters).map((each) => each.field));
     const other = meant ? `Use "${meant}".` : `Filters are ${[...filters].join(', ')}.`;
-    const hint = isParameter(field) ? `Use { metadata: { ${field}: … } }.` : other;
+    const hint = metadataParameters.includes(field) ? `Use { metadata: { ${field}: … } }.` : other;
     throw new RegistryError('invalid_parameter', `"${field}" is not a filter. ${hint}`, { field });
   }
 }
@@ -269,13 +277,8 @@ export function parametersOf(query: Query): Record<string, unknown> {
     .filter(([, value]) => value !== undefined && !(Array.isArray(value) && value.length === 0))
     .map(([field, value]) => [parameterOf.get(field), value]);
   const conditions = Object.entries(metadata).map(([key, value]) => [
-    isParameter(key) ? key : `metadata.${key}`,
+    metadataParameters.includes(key) ? key : `metadata.${key}`,
     value,
   ]);
   return Object.fromEntries([...parameters, ...conditions]);
-}
-
-/** Tells whether a metadata key, such as `region`, has a query parameter of its own. */
-function isParameter(key: string): boolean {
-  return Object.entries(filterParameters).some(([name, { field }]) => name === key && field === 'metadata');
 }

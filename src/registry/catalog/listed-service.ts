@@ -3,7 +3,7 @@ import { canHaveSpellings } from '../../model/consul/spellings.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
+import { interfaceTypesOf, type Outline } from '../../model/outline.ts';
 import type { Environment, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
@@ -223,8 +223,9 @@ export class ListedService implements Peers {
     this.#countProfile(profile, change);
   }
 
-  #countProfile({ interfaces, metadata }: Profile, change: 1 | -1): void {
-    this.#countValues(this.#interfaces, Object.keys(interfaces), change);
+  #countProfile(profile: Profile, change: 1 | -1): void {
+    const { metadata } = profile;
+    this.#countValues(this.#interfaces, interfaceTypesOf(profile), change);
     if (minUpOf(metadata)) this.#minimums += change;
     for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
       this.#parts.dependents.change(service, this.name, change > 0);
@@ -362,6 +363,15 @@ export class ListedService implements Peers {
     );
   }
 }
+
+// A new condition fails to compile here. Test it in `meets`, and then list it.
+null as unknown as keyof CatalogConditions satisfies
+  | 'status'
+  | 'tags'
+  | 'interface'
+  | 'environment'
+  | 'version'
+  | 'metadata';
 
 function numbersOf(
   counts: Readonly<Record<Status, number>>,

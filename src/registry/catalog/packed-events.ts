@@ -1,7 +1,7 @@
 /**
  * A restart of the cluster gives every instance two events, which hardly anybody reads one by one. So an event that keeps
  * its registration is stored as two rows, and its `instance` and `previous` are made only when somebody reads them. Code
- * that sees every event must use `outlineOf`, and no code may spread an event that it has not made itself.
+ * that sees every event must use `outlineOf`.
  */
 
 import type { Instance, RegistryEvent } from '../../model/machine.ts';

@@ -5,7 +5,7 @@ import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts'
 import type { Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import type { Outline, RegistrationOutline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
+import { interfaceTypesOf, wholeOf } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 import {
   endOf,
@@ -208,7 +208,7 @@ function partsLike(peer: Shareable | undefined, registration: Registration): Par
   if (!peer?.profile.sharesEnd || endOf(registration)?.text !== peer.end) return undefined;
   const { profile, end } = peer;
   const { version, interfaces } = registration;
-  const [types, known] = [Object.keys(interfaces), Object.keys(profile.interfaces)];
+  const [types, known] = [Object.keys(interfaces), interfaceTypesOf(profile)];
   const isAlike =
     version === profile.version && types.length === known.length && types.every((type, at) => type === known[at]);
   return isAlike ? { profile, middle: `:${JSON.stringify(interfaces)}`, end } : undefined;
@@ -237,5 +237,7 @@ export function memoryOfOutline(outline: RegistrationOutline): number {
 
 /** Works like `estimateIndexMemory`, and parses nothing. */
 export function indexMemoryOf(outline: RegistrationOutline): number {
-  return estimateIndexMemory(outline instanceof PackedRegistration ? outline.profile : wholeOf(outline));
+  if (!(outline instanceof PackedRegistration)) return estimateIndexMemory(wholeOf(outline));
+  // The estimate counts the interfaces, and reads no address.
+  return estimateIndexMemory(outline.profile as Profile & Pick<Registration, 'interfaces'>);
 }

@@ -1,5 +1,5 @@
 import { parsed } from '../../formats/stored-values.ts';
-import type { MetadataOutline, RegistrationOutline } from '../../model/outline.ts';
+import type { MetadataOutline, SharedFields } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 import { endOf } from '../../model/stored/logged-registration.ts';
 
@@ -7,11 +7,9 @@ import { endOf } from '../../model/stored/logged-registration.ts';
  * A profile has the fields of a registration that indexes, counts and heartbeats need. The instances of one version of a
  * service usually share a profile, even if each has metadata of its own. So a start parses profiles, and not instances.
  */
-export interface Profile extends Omit<RegistrationOutline, 'id' | 'unpack' | 'locate'> {
+export interface Profile extends SharedFields {
   /** The JSON text of the other fields. Snapshots store it, so a change of these fields needs a feature level. */
   readonly text: string;
-  /** The keys are the types of the interfaces, and the addresses are empty. */
-  readonly interfaces: Registration['interfaces'];
   /** Whether the members probe one of the checks. */
   readonly isProbed: boolean | undefined;
   /** Whether a host agent has registered the instance. */
@@ -20,7 +18,7 @@ export interface Profile extends Omit<RegistrationOutline, 'id' | 'unpack' | 'lo
   readonly sharesEnd: boolean | undefined;
 }
 
-/** Each field of `T` must be named, so that a new field of a registration fails to compile until it has its place here. */
+/** Each field of `T` must be named, so that a new field of an outline fails to compile until it has its place here. */
 type Complete<T> = { readonly [Field in keyof Required<T>]: T[Field] | undefined };
 
 function outlineOfMetadata(metadata: MetadataOutline): Complete<MetadataOutline> {

@@ -26,7 +26,7 @@ export function renewed<Known extends RegistrationOutline>(
     revision,
     maintenance: before.maintenance,
     checks: before.checks,
-  };
+  } satisfies Required<Omit<Outline, 'leaderToken' | 'presumed'>>;
   // A spread that adds a field would give each instance its own hidden class in V8.
   if (before.leaderToken !== undefined) after.leaderToken = before.leaderToken;
   if (presumed) after.presumed = presumed;
@@ -59,5 +59,11 @@ export function isSameVersion(one: Outline, other: Outline): boolean {
     one.leaderToken === other.leaderToken
   );
 }
+
+// A new field of an instance fails to compile here. Compare it in `isSameVersion` and in `isStatusOnly`, and then list it.
+null as unknown as Exclude<
+  keyof Outline,
+  keyof Renewal | 'registration' | 'revision' | 'leaseId' | 'registeredAtMs'
+> satisfies 'status' | 'presumed' | 'maintenance' | 'checks' | 'leaderToken';
 
 type Writable<T> = { -readonly [Field in keyof T]: T[Field] };

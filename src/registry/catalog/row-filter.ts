@@ -1,5 +1,5 @@
 import { wholeOf } from '../../model/outline.ts';
-import { hasMetadata, matchesShared } from '../../model/queries/filters.ts';
+import { hasMetadata, matchesOwn, matchesShared } from '../../model/queries/filters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { servesInState } from '../../model/traffic.ts';
 import type { PackedRegistration } from './packed-registration.ts';
@@ -32,10 +32,8 @@ export class RowFilter {
   }
 
   matches(registration: PackedRegistration, state: RowState): boolean {
-    const { status, leader, instance_id } = this.#filter;
-    if (status === 'serving' ? !servesInState(state) : status !== undefined && status !== state.status) return false;
-    if (leader !== undefined && leader !== (state.leaderToken !== undefined)) return false;
-    if (instance_id !== undefined && instance_id !== registration.id) return false;
+    const status = this.#filter.status === 'serving' && servesInState(state) ? 'serving' : state.status;
+    if (!matchesOwn(registration, status, state.leaderToken !== undefined, this.#filter)) return false;
     if (registration.profile !== this.#profile) {
       this.#profile = registration.profile;
       this.#profileMatches = matchesShared(registration.profile, this.#ofProfile);

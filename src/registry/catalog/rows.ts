@@ -44,6 +44,13 @@ function stateOf(state: RowState): RowState {
   return copyOfState(state);
 }
 
+// A new field of the state fails to compile here. Test it in `stateOf`, where a plain state would drop it, and then list it.
+null as unknown as keyof RowState satisfies 'status' | 'presumed' | 'maintenance' | 'checks' | 'leaderToken';
+
+function rejectFreeSlot(slot: number): never {
+  throw new Error(`Slot ${slot} has no row.`);
+}
+
 interface Page {
   /** A page from an earlier generation than that of its table belongs to a frozen view, and must not change. */
   readonly generation: number;
@@ -61,11 +68,11 @@ export class RowReader {
   }
 
   registrationAt(slot: number): PackedRegistration {
-    return this.pageOf(slot).registrations[slot % rowsPerPage] as PackedRegistration;
+    return this.pageOf(slot).registrations[slot % rowsPerPage] ?? rejectFreeSlot(slot);
   }
 
   stateAt(slot: number): RowState {
-    return this.pageOf(slot).states[slot % rowsPerPage] as RowState;
+    return this.pageOf(slot).states[slot % rowsPerPage] ?? rejectFreeSlot(slot);
   }
 
   leaseIdAt(slot: number): number {
@@ -79,7 +86,7 @@ export class RowReader {
   at(slot: number): Row {
     const { numbers, registrations, states } = this.pageOf(slot);
     const position = slot % rowsPerPage;
-    const state = states[position] as RowState;
+    const state = states[position] ?? rejectFreeSlot(slot);
     const first = position * numbersPerRow;
     return {
       registration: registrations[position] as PackedRegistration,
@@ -159,6 +166,8 @@ export class Rows extends RowReader {
 
   remove(slot: number): void {
     const { registrations, states } = this.#writablePageOf(slot);
+    // Two later rows would share a slot that is freed twice.
+    if (!states[slot % rowsPerPage]) rejectFreeSlot(slot);
     registrations[slot % rowsPerPage] = undefined;
     states[slot % rowsPerPage] = undefined;
     this.#free.push(slot);
@@ -166,6 +175,7 @@ export class Rows extends RowReader {
 
   /** Returns the rows of a table from which none was removed, in the order in which they were added. */
   all(): LazyList<Row> {
+    if (this.#free.length > 0) throw new Error('A table with free slots cannot list its rows.');
     return mapped(
       Array.from({ length: this.size }, (_, slot) => slot),
       (slot) => this.at(slot),

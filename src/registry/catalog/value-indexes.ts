@@ -1,5 +1,6 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import { ShardedMap } from '../../base/sharded-map.ts';
+import { interfaceTypesOf } from '../../model/outline.ts';
 import { isWithin } from '../../model/queries/filters.ts';
 import { isForLeaderOfProduction, namesEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
@@ -96,7 +97,7 @@ export class ValueIndexes {
   /** Returns how many instances meet the filter's only condition; `null` if the indexes cannot tell. */
   countOf(filter: InstanceFilter): number | null {
     // The list of such a tag also has the instances of other environments, which do not match.
-    if (filter.tags?.some(namesEnvironment)) return null;
+    if (filter.tags?.some(namesEnvironment) || namesEnvironment(String(filter.metadata?.tags ?? ''))) return null;
     // Several tags or metadata keys need an intersection, which the sizes of their lists do not give.
     const isOne = (filter.tags?.length ?? 1) === 1 && Object.keys(filter.metadata ?? { key: '' }).length === 1;
     const [condition] = isOne ? this.#conditionsOf(filter) : [];
@@ -161,14 +162,15 @@ export class ValueIndexes {
   }
 
   /** Calls `take` once for each indexed value of a registration. A registration never repeats a tag or a dependency. */
-  #eachValue({ interfaces, metadata, version, source }: Profile, take: (index: Index, value: string) => void): void {
+  #eachValue(profile: Profile, take: (index: Index, value: string) => void): void {
+    const { metadata, version, source } = profile;
     const indexes = this.#indexes;
     if (metadata.tags) for (const tag of metadata.tags) take(indexes.tags, tag);
     if (metadata.dependencies) for (const name of metadata.dependencies) take(indexes.dependencies, name);
     if (metadata.environment !== undefined) take(indexes.environment, metadata.environment);
     if (metadata.region !== undefined) take(indexes.region, metadata.region);
     if (metadata.owner !== undefined) take(indexes.owner, metadata.owner);
-    for (const type in interfaces) take(indexes.interface, type);
+    for (const type of interfaceTypesOf(profile)) take(indexes.interface, type);
     take(indexes.version, version);
     if (source !== undefined) take(indexes.source, source);
   }

@@ -106,7 +106,7 @@ test('the archive begins anew where it has other events than the log, which an o
   await archive.close();
   await restart();
   archive.continueFrom({ revision: 100, wallMs: 100 * minutes });
-  const others = events(101, 120).map((each) => ({ ...each, atMs: each.atMs + 7 }));
+  const others = events(101, 120).map((each) => Object.assign(each, { atMs: each.atMs + 7 }));
   for (const each of others) archive.add(each);
   await archive.store();
   expect(archive.startRevision).toBe(110);

@@ -145,7 +145,7 @@ test('a late page is not stored, because events after it would be missing (lost 
 
 test('nothing is copied after the log has continued with other events', async () => {
   const { archive } = await member(900);
-  for (const event of events(1_000, 1_000)) archive.add({ ...event, atMs: 1 });
+  for (const event of events(1_000, 1_000)) archive.add(Object.assign(event, { atMs: 1 }));
   expect([archive.startRevision, archive.missingRevision]).toEqual([1_000, null]);
 });
 

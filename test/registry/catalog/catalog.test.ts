@@ -363,8 +363,10 @@ describe('a catalog of thousands', () => {
         if (instance.leaseId % 3 === pauses % 3) world.remove(instance);
         else world.replace(instance, { ...instance, status: 'unhealthy', revision: 99 });
       }
-      world.add(listed('', '', 100 + pauses, { registration: registration('0', `new${pauses}`, { shard: '1' }) }));
-      world.add(listed('', '', 200 + pauses, { registration: registration('c', `i0${pauses}`, { tags: ['few'] }) }));
+      world.add(listed('', '', 100 + 2 * pauses, { registration: registration('0', `new${pauses}`, { shard: '1' }) }));
+      world.add(
+        listed('', '', 101 + 2 * pauses, { registration: registration('c', `i0${pauses}`, { tags: ['few'] }) }),
+      );
       pauses++;
     }
     expect(pauses).toBeGreaterThan(1);

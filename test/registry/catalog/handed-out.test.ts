@@ -39,7 +39,6 @@ describe('an instance that is renewed', () => {
     'by its name': (catalog) => [catalog.find('billing', '1')],
     'by its lease': (catalog) => [catalog.byLease(1)],
     'with all': (catalog) => [...catalog.all()],
-    'with everybody': (catalog) => [...catalog.all()],
     'with its service': (catalog) => instancesOf(catalog, 'billing'),
     'with its service, by its id': (catalog) => instancesOf(catalog, 'billing', { instance_id: '1' }),
     'in a page of all': (catalog) => catalog.select({}, 10, 0).instances,
