@@ -22,6 +22,10 @@ interface Timer {
  * although `advance` does.
  */
 export class MovableClock implements Clock {
+  /** New clocks follow this clock between the calls of `advance`. Manifest's own tests replace it. */
+  static source: Clock = systemClock;
+
+  readonly #source = MovableClock.source;
   readonly #timers = new Set<Timer>();
   #aheadMs = 0;
   #pausedMs = 0;
@@ -29,20 +33,20 @@ export class MovableClock implements Clock {
   #isBusy = false;
 
   monotonicMs(): number {
-    const nowMs = systemClock.monotonicMs() + this.#aheadMs - this.#pausedMs;
+    const nowMs = this.#source.monotonicMs() + this.#aheadMs - this.#pausedMs;
     const excessMs = Math.max(0, nowMs - maxLateMs - (this.#next()?.atMs ?? nowMs));
     this.#pausedMs += excessMs;
     return nowMs - excessMs;
   }
 
   wallMs(): number {
-    return systemClock.wallMs() + this.#aheadMs;
+    return this.#source.wallMs() + this.#aheadMs;
   }
 
   after(delayMs: number, callback: () => void): () => void {
     if (delayMs <= 0) {
       this.#isBusy = true;
-      return systemClock.after(0, callback);
+      return this.#source.after(0, callback);
     }
     const timer: Timer = {
       atMs: this.monotonicMs() + delayMs,
@@ -83,7 +87,7 @@ export class MovableClock implements Clock {
   }
 
   #runIn(delayMs: number, timer: Timer): void {
-    timer.cancel = systemClock.after(delayMs, () => {
+    timer.cancel = this.#source.after(delayMs, () => {
       const leftMs = timer.atMs - this.monotonicMs();
       if (leftMs > maxLateMs) this.#runIn(leftMs, timer);
       else this.#run(timer);

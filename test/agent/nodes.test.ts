@@ -9,7 +9,10 @@ import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { patienceMs } from '../harness/wait-for.ts';
+import { useVirtualTime } from '../virtual-time.ts';
 import { scriptedMember, send, startForwarder, temporaryDirectory } from './forward/bench.ts';
+
+useVirtualTime();
 
 async function startAgent(url: string, address: string) {
   const [port = 0] = await freePorts(1);

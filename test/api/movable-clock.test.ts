@@ -1,5 +1,7 @@
-import { expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MovableClock } from '../../src/testing/movable-clock.ts';
+import { stopRealTime } from '../virtual-time.ts';
 
 test('the work that a timer starts ends before the next timer runs', async () => {
   const clock = new MovableClock();
@@ -21,4 +23,18 @@ test('a timer that starts no work takes one turn of the event loop', async () =>
   let turns = 0;
   for (; !isAdvanced; turns++) await new Promise((resolve) => setImmediate(resolve));
   expect(turns).toBeLessThan(110);
+});
+
+test('without real time, only advance moves the clock and runs its timers', async () => {
+  onTestFinished(stopRealTime());
+  const clock = new MovableClock();
+  const beganMs = clock.monotonicMs();
+  const beganWallMs = clock.wallMs();
+  const timer = vi.fn();
+  clock.after(1, timer);
+  await sleep(5);
+  expect(timer).not.toHaveBeenCalled();
+  await clock.advance(100);
+  expect(timer).toHaveBeenCalledOnce();
+  expect([clock.monotonicMs() - beganMs, clock.wallMs() - beganWallMs]).toEqual([100, 100]);
 });

@@ -3,9 +3,12 @@
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { call } from '../harness/rest.ts';
+import { useVirtualTime } from '../virtual-time.ts';
 import { bearer, type MemberApis, startMemberApis } from './access/member-apis.ts';
 import { startMember } from './dns/dns-member.ts';
 import { send } from './http.ts';
+
+useVirtualTime();
 
 let apis: MemberApis;
 

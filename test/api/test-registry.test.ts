@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { stopRealTime } from '../virtual-time.ts';
 import { restConformance } from './rest/rest-conformance.ts';
 
 restConformance('of a test registry', startTestRegistry, [
@@ -28,6 +29,7 @@ test.each(['REST', 'gRPC'])('an empty idempotency key over %s does not make two 
 });
 
 test('a test registry expires leases when its clock is moved forward', async () => {
+  onTestFinished(stopRealTime());
   await using registry = await startTestRegistry();
   using client = new ManifestClient(registry.url);
   await client.register({ name: 'billing', version: '1.0.0', interfaces: { CLI: 'billing' } });

@@ -16,9 +16,12 @@ import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { type Copy, copyOf } from '../../src/sync/regions/copies.ts';
 import { runPython } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
+import { useVirtualTime } from '../virtual-time.ts';
 import { serveDns, startMember } from './dns/dns-member.ts';
 import { connectAgent } from './mcp/agent.ts';
 import { serveXds } from './xds/xds-client.ts';
+
+useVirtualTime();
 
 const states = Object.keys(traffic) as TrafficState[];
 

@@ -9,6 +9,10 @@ import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type ClientSettings, ManifestClient } from '../../src/client/index.ts';
 import type { Environment, InstanceRecord } from '../../src/model/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { useIdleClock } from '../client/idle-clock.ts';
+
+useIdleClock();
+
 import { record } from '../client/scripted-watch.ts';
 
 interface Given {

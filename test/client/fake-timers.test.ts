@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { patienceMs } from '../harness/wait-for.ts';
 
 test('a test can replace the timers of a program that uses the test registry', async () => {
   vi.useFakeTimers();
@@ -14,11 +15,14 @@ test('a test can replace the timers of a program that uses the test registry', a
   expect(await client.list()).toMatchObject([{ status: 'unhealthy' }]);
   // The next heartbeat.
   await vi.advanceTimersByTimeAsync(10_000);
-  await vi.waitFor(async () => expect(await client.list()).toMatchObject([{ status: 'up' }]));
+  await vi.waitFor(async () => expect(await client.list()).toMatchObject([{ status: 'up' }]), patienceMs);
   // Advances the timers, too: a lost connection is replaced after a pause.
   const stopped = vi.fn();
   void kept.stop().then(stopped);
-  await vi.waitFor(() => expect(stopped).toHaveBeenCalledWith(expect.objectContaining({ outcome: 'deregistered' })));
+  await vi.waitFor(
+    () => expect(stopped).toHaveBeenCalledWith(expect.objectContaining({ outcome: 'deregistered' })),
+    patienceMs,
+  );
 });
 
 test('a test can replace the timers after it has started the test registry', async () => {

@@ -212,7 +212,7 @@ test('a cluster of one that is started with more peers keeps its data, and the n
         const { members } = await cluster.member(id).cluster.status();
         return members.map(({ role }) => role).join() === 'leader,waiting,waiting' || undefined;
       },
-      { timeoutMs: 10_000, what: `${id} to show that a runs` },
+      { timeoutMs: patienceMs, what: `${id} to show that a runs` },
     );
   }
   await cluster.stop('a');
@@ -292,7 +292,7 @@ test('a member that was paused for more than 60 s vouches for nothing, also befo
   clock.pause(61_000);
   // Messages are read before timers run. The response of the leader is one.
   await waitFor(async () => !paused.status().vouches || undefined, {
-    timeoutMs: 10_000,
+    timeoutMs: patienceMs,
     what: 'the member to notice the pause',
   });
   await clock.during(read, 'the read');

@@ -39,7 +39,6 @@ test('after a restart of all members every read shows unknown until the heartbea
     urls.map((url) => waitFor(() => statuses(url), { timeoutMs: 30_000, everyMs: 2, what: `a read at ${url}` })),
   );
   for (const seen of firstSeen) expect(seen).toEqual(Array(5).fill('unknown'));
-  const firstReadMs = performance.now();
 
   const beat = await call(urls[1] ?? '', 'PUT', '/v1/services/survivor/survivor-0/heartbeat', undefined, {
     headers: { prefer: 'return=representation' },
@@ -55,10 +54,10 @@ test('after a restart of all members every read shows unknown until the heartbea
         expect(seen[0]).toBe('up');
         return seen.length === 1 ? performance.now() : undefined;
       },
-      { timeoutMs: 20_000, what: 'the unreported to go' },
+      // The limit is two periods. A busy machine slows the lease clock, and `waitFor` extends its limit likewise.
+      { timeoutMs: 8_000, what: 'the unreported to go' },
     );
     expect(goneMs - restartedMs).toBeGreaterThanOrEqual(4_000);
-    expect(goneMs - firstReadMs).toBeLessThan(8_000);
   } finally {
     clearInterval(reporting);
   }

@@ -49,7 +49,7 @@ let lines: AsyncIterator<string>;
 beforeAll(async () => {
   // The document's own port, a second member to look at what programs did, and short leases for the services that turn
   // unhealthy on purpose.
-  cluster = await startCluster({ nodes: 2, basePort: 8500, env: { MANIFEST_TTL_MIN: '0.5' } });
+  cluster = await startCluster({ nodes: 2, ...(hasDocument && { basePort: 8500 }), env: { MANIFEST_TTL_MIN: '0.5' } });
   if (!hasDocument) return;
   runner = startPython([file, 'each', ...cluster.urls], env);
   runner.stderr.pipe(process.stderr);
@@ -85,7 +85,8 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
     const ended = once(service, 'exit');
     onTestFinished(() => void service.kill('SIGKILL'));
     const { value: line } = await createInterface(service.stdout)[Symbol.asyncIterator]().next();
-    expect(line).toMatch(/^plain-service-[0-9a-f]{8} http:\/\/\S+:85[01]0$/);
+    const ports = [first, second].map((url) => new URL(url).port).join('|');
+    expect(line).toMatch(new RegExp(`^plain-service-[0-9a-f]{8} http://\\S+:(${ports})$`));
 
     const [record] = await listed('plain-service');
     expect(record).toMatchObject({ id: line.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });

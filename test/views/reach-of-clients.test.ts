@@ -3,6 +3,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startMember } from '../api/dns/dns-member.ts';
+import { useVirtualTime } from '../virtual-time.ts';
+
+useVirtualTime();
 
 const environments = ['production', 'staging', 'development'] as const;
 const states = ['absent', 'up', 'failed', 'drained'] as const;

@@ -1,7 +1,10 @@
 import { request } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { queryOf, startMember } from '../../api/dns/dns-member.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, scriptedMember, startForwarder } from '../forward/bench.ts';
+
+useVirtualTime();
 
 const passing = '/v1/health/service/web?passing';
 const lists = [

@@ -1,7 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryFiles } from '../../../src/storage/memory-files.ts';
 import { call } from '../../harness/rest.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';
+
+useVirtualTime();
 
 const node = { Node: 'Rds', Address: '127.0.0.50', NodeMeta: { team: 'data' } };
 const service = (Service: string, more: object = {}) => ({

@@ -7,8 +7,11 @@ import type { Registration } from '../../../src/model/records.ts';
 import { levelOfRegistration } from '../../../src/model/stored/fields.ts';
 import { MemoryFiles } from '../../../src/storage/memory-files.ts';
 import { adminToken, startSecured } from '../../server/security/secured.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { serveDns, startMember } from '../dns/dns-member.ts';
 import { sendRaw } from './key-requests.ts';
+
+useVirtualTime();
 
 const node = { name: 'Db-1', address: '10.0.0.7', meta: { rack: 'a' }, version: '0.3.0' };
 const own: HostedInstance = { node, service: null, checks: [], maintenance: null };

@@ -3,7 +3,10 @@ import type { CompatOptions } from '../../../src/api/api-options.ts';
 import { datacentersOf } from '../../../src/api/consul/regions.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { startWithRegions } from '../dns/region-member.ts';
+
+useVirtualTime();
 
 interface HealthEntry {
   readonly Node: { readonly ID: string; readonly Datacenter: string };

@@ -1,5 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { queryOf, serveDns, startMember } from './dns-member.ts';
+
+useVirtualTime();
 
 let registry: Awaited<ReturnType<typeof startMember>>;
 let dns: Awaited<ReturnType<typeof serveDns>>;

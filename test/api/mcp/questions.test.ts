@@ -6,7 +6,10 @@ import { type RunningGateway, serveGateway } from '../../../src/server/serve-gat
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { freePorts } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { connectAgent } from './agent.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 let gateway: RunningGateway;

@@ -1,7 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call, registration } from '../../harness/rest.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { connectAgent, revisions } from './agent.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 const patiently = { timeout: 30_000 };

@@ -1,6 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { startWithRegions } from '../dns/region-member.ts';
 import { grpcInstance, serveXds } from './xds-client.ts';
+
+useVirtualTime();
 
 async function start() {
   const running = await startWithRegions();

@@ -1,8 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { warningsFor, warningsForUpdate } from '../../../src/api/registration-warnings.ts';
 import { reviewRoutesMs } from '../../../src/api/xds/routes.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, type RawXdsStream, serveXds } from './xds-client.ts';
+
+useVirtualTime();
 
 async function newRegistry() {
   const running = await startMember();

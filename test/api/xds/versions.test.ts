@@ -2,8 +2,11 @@ import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Member } from '../../../src/member/member.ts';
 import { ids, MemoryCluster } from '../../member/memory-cluster.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, serveXds } from './xds-client.ts';
+
+useVirtualTime();
 
 async function serve(member: Member) {
   const xds = await serveXds(member);

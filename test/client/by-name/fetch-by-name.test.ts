@@ -1,7 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { fetchByName } from '../../../src/client/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
+import { useIdleClock } from '../idle-clock.ts';
 import { billing, type Handler, listening, post, reportingClient, textOf } from './billing.ts';
+
+useIdleClock();
 
 test.each(['options', 'a Request'])('a POST given as %s continues after a refused connection', async (form) => {
   const { call, seen } = await billing('closed');

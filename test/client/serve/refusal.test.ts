@@ -9,6 +9,9 @@ import { ManifestClient, type ServiceDefinition } from '../../../src/client/inde
 import { refusalHeader, servedAsKey, serviceHeader } from '../../../src/model/served-as.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
+import { useIdleClock } from '../idle-clock.ts';
+
+useIdleClock();
 
 let registry: TestRegistry;
 beforeAll(async () => {

@@ -1,8 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { ItemList, SourceChange } from '../../../src/model/sources/sources.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
+import { useIdleClock } from '../idle-clock.ts';
 import { programAt } from '../locks/lock-world.ts';
 import { protocols } from '../members.ts';
+
+useIdleClock();
 
 const opening = { name: 'a', kind: 'test', holder_id: '0123456789abcdef' };
 const web = { name: 'web', id: 'a-1', version: '1.0.0', interfaces: { TCP: '10.0.0.1:80' } };

@@ -1,12 +1,15 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { startMember } from '../../api/dns/dns-member.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
+
+useVirtualTime();
 
 test('an idle member ends a handover that nobody confirms', async () => {
   const { member, clock, register, stop } = await startMember();
   onTestFinished(stop);
   const { registry } = member;
   const ttl = { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 };
-  // Real time also moves this clock, so the steps alone do not give the length of the wait.
+  // A lease counts from the last tick, and the clock stands at that tick.
   const beganMs = clock.monotonicMs();
   await register('jobs', 'old', '10.0.0.1:80', { permanent: false, candidate: true, confirms_handover: true, ttl });
   await register('jobs', 'next', '10.0.0.2:80', { candidate: true });

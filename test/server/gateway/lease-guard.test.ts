@@ -6,6 +6,9 @@ import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
+
+useVirtualTime();
 
 const tickMs = 200;
 const ttl = { heartbeat_interval: 2, unhealthy_after: 6, remove_after: 600 };

@@ -7,6 +7,7 @@ import { lanePath, peerService, toBuffer } from '../../../src/transport/grpc/pee
 import { probe } from '../../../src/transport/grpc/probe.ts';
 import { decodeBatch, encodeBatch } from '../../../src/transport/peer-codec.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../../src/transport/transport.ts';
+import { idleMs } from '../../client/idle-clock.ts';
 import { chunk, command, numbered, Recorder, upTo } from '../recorder.ts';
 import { PausableProxy, TcpServer } from '../tcp.ts';
 import { connected, eventually, identityOf, type Member, Members } from '../world.ts';
@@ -177,10 +178,10 @@ describe('a peer that is stopped while its connections stay open', () => {
     proxy.pause();
     for (const number of upTo(100)) a.transport.send('b', chunk(number, 100_000));
     a.transport.send('b', command(mebibyte));
-    const beganMs = performance.now();
+    const beganMs = idleMs();
     await a.transport.close();
     // Until the silence is noticed, twice as much passes.
-    expect(performance.now() - beganMs).toBeLessThan(2_000);
+    expect(idleMs() - beganMs).toBeLessThan(2_000);
   });
 });
 
@@ -223,12 +224,12 @@ it('a peer that comes back after a while is reached within moments of its listen
   await refusing.close();
 
   await b.start(identityOf('b'), heard.b);
-  const listeningSinceMs = performance.now();
+  const listeningSinceMs = idleMs();
   await eventually('the first message', () => {
     a.send('b', numbered(1));
     return heard.b.received.length > 0;
   });
-  expect(performance.now() - listeningSinceMs).toBeLessThan(3_000);
+  expect(idleMs() - listeningSinceMs).toBeLessThan(3_000);
 });
 
 describe('large messages', () => {

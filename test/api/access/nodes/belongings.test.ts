@@ -2,9 +2,12 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { hashOf } from '../../../../src/api/access/secrets.ts';
 import { nodeCriticalSeconds } from '../../../../src/model/nodes/node-times.ts';
 import { adminToken } from '../../../server/security/secured.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../../dns/dns-member.ts';
 import { type MemberApis, startMemberApis } from '../member-apis.ts';
 import { ask, furnish, hosting, program, type Request, startAgent, succeed } from './hosts.ts';
+
+useVirtualTime();
 
 let apis: MemberApis;
 

@@ -1,7 +1,10 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { nodeCriticalSeconds } from '../../../../src/model/nodes/node-times.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../../dns/dns-member.ts';
 import { ask, hosting, succeed } from './hosts.ts';
+
+useVirtualTime();
 
 async function start() {
   const started = await startMember();

@@ -2,9 +2,12 @@ import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostedResult } from '../../../../src/model/nodes/hosted.ts';
 import { run } from '../../../cli/command-line.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../../dns/dns-member.ts';
 import { bearer, type MemberApis, startMemberApis } from '../member-apis.ts';
 import { ask, furnish, hosting, program, type Request, startAgent, stateOf, succeed } from './hosts.ts';
+
+useVirtualTime();
 
 let apis: MemberApis;
 

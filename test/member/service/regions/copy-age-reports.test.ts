@@ -1,21 +1,17 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { systemClock } from '../../../../src/base/runtime/system-facilities.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { WatchEvent } from '../../../../src/model/records.ts';
 import type { WatchQuery } from '../../../../src/model/service.ts';
 import { startWithRegions } from '../../../api/dns/region-member.ts';
 import { useIdleClock } from '../../../client/idle-clock.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
+
+useVirtualTime();
 
 useIdleClock();
 
 async function start(query: WatchQuery) {
-  // Only `advance` moves the member's clock, so the ages do not depend on the speed of the machine.
-  for (const time of ['monotonicMs', 'wallMs'] as const) {
-    const nowMs = Math.floor(systemClock[time]());
-    const spy = vi.spyOn(systemClock, time).mockReturnValue(nowMs);
-    onTestFinished(() => spy.mockRestore());
-  }
   const running = await startWithRegions();
   await running.copy('us', 'web', 'a', '10.0.0.1:80');
   await running.clock.advance(5_000);

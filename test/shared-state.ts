@@ -1,0 +1,12 @@
+/** The files of a worker share their modules. This runs before each file, and undoes what earlier files have left. */
+
+import { vi } from 'vitest';
+import { objectCache } from '../src/registry/catalog/object-cache.ts';
+
+vi.useRealTimers();
+vi.unstubAllGlobals();
+vi.unstubAllEnvs();
+
+// The cache drops its kept objects after two periods without a read.
+objectCache.tick(Number.POSITIVE_INFINITY);
+objectCache.tick(Number.POSITIVE_INFINITY);
