@@ -10,7 +10,7 @@ import { isLongRun } from './test/long-run.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import {
   background,
-  firstProcesses,
+  core,
   innerNodes,
   isolated,
   onEachNode,
@@ -18,7 +18,6 @@ import {
   onRequest,
   pathOf,
   searches,
-  slow,
 } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
@@ -41,7 +40,7 @@ const execArgv = totalmem() / workers(1) > 2 ** 31 ? [...v8Flags, ...largerHeap]
 const unitOptions = {
   execArgv,
   isolate: false,
-  setupFiles: ['test/harness/invariants.ts', 'test/packed-values.ts'],
+  setupFiles: ['test/harness/invariants.ts', 'test/packed-values.ts', 'test/shared-state.ts'],
   testTimeout: 60_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: patienceMs } },
@@ -67,7 +66,8 @@ const project = (name: string, options: object, include: readonly string[], excl
   test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
 });
 
-const isolatedProject = (files = isolated) => project('isolated', { ...unitOptions, isolate: true }, files);
+const isolatedProject = (files = isolated, options = {}) =>
+  project('isolated', { ...unitOptions, ...options, isolate: true }, files);
 
 const filesOnRequest = onRequest.filter(({ titles }) => !titles).map(({ file }) => file);
 const titlesOnRequest = onRequest.flatMap(({ titles = [] }) => titles);
@@ -85,24 +85,21 @@ const afterOthers = { ...processOptions, sequence: { groupOrder: 1 } };
 /** The long runs have few projects: Vitest ends a worker when the next file belongs to another one. */
 function optionsOf(mode: string) {
   switch (mode) {
-    case 'main': {
-      const all = project(
-        'all',
-        processOptions,
-        [...withoutProcesses, ...firstProcesses],
-        [...isolated, ...slow, ...filesOnRequest],
-      );
-      return { ...gate, maxWorkers: workers(1), projects: [all, isolatedProject()] };
-    }
+    case 'main':
+      return { ...gate, projects: [project('core', processOptions, core)] };
     // This mode has the tests that the gate runs after `npm test`.
-    case 'gate':
+    case 'gate': {
+      const elsewhere = [...core, ...background, ...filesOnRequest];
+      const maxWorkers = workers(1);
       return {
         ...gate,
         projects: [
-          project('slow', { ...processOptions, maxWorkers: workers(1) }, slow, [...background, ...filesOnRequest]),
-          project('process', afterOthers, [withProcesses], [...firstProcesses, ...background, ...filesOnRequest]),
+          project('unit', { ...processOptions, maxWorkers }, withoutProcesses, [...isolated, ...elsewhere]),
+          isolatedProject(isolated, { maxWorkers }),
+          project('process', afterOthers, [withProcesses], elsewhere),
         ],
       };
+    }
     // This mode records no durations, because they depend on what else runs.
     case 'background':
       return {
@@ -127,11 +124,17 @@ function optionsOf(mode: string) {
       const unit = project('unit', { ...processOptions, env }, withoutProcesses, isolated);
       return { projects: [unit, isolatedProject(), project('process', { ...afterOthers, env }, [withProcesses])] };
     }
+    // `npm run check` chooses among these tests, none of which needs a build.
+    case 'quick':
+      return {
+        projects: [
+          project('unit', unitOptions, withoutProcesses, [...isolated, 'simulation/**/*', ...searches]),
+          isolatedProject(),
+          project('python', processOptions, ['process/python-{lint,stubs}']),
+        ],
+      };
     default: {
-      const unit = project('unit', unitOptions, withoutProcesses, [
-        ...isolated,
-        ...(mode === 'quick' ? ['simulation/**/*', ...searches] : []),
-      ]);
+      const unit = project('unit', unitOptions, withoutProcesses, isolated);
       return { projects: [unit, isolatedProject(), project('process', processOptions, [withProcesses])] };
     }
   }

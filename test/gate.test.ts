@@ -22,7 +22,9 @@ test('each test file is in exactly one part of the gate, unless it runs only in 
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
     .filter((path) => path.endsWith('.test.ts') && !skipped.includes(path));
   const runs = await Promise.all(
-    ['main', 'background', 'gate --project slow', 'gate test/ui/', 'gate test/process/'].map(filesOfMode),
+    ['main', 'background', 'gate --project unit --project isolated', 'gate test/ui/', 'gate test/process/'].map(
+      filesOfMode,
+    ),
   );
   expect(runs.flat().sort()).toEqual(expected.sort());
 });
@@ -60,7 +62,7 @@ const testRunsIn = (calls: string) =>
 describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
     [[], ['background', 'gate', 'main', 'node@24', 'node@26']],
-    [['main'], ['background', 'gate --project slow', 'main', 'node@24', 'node@26']],
+    [['main'], ['background', 'gate --project unit --project isolated', 'main', 'node@24', 'node@26']],
     [['ui'], ['gate test/ui/']],
     [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
@@ -86,7 +88,7 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test('on Node.js 24 runs the network tests on the other versions', () => {
     expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual([
       'background',
-      'gate --project slow',
+      'gate --project unit --project isolated',
       'main',
       'node@20',
       'node@26',

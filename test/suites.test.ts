@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { testsOfGuarantees } from './guarantees.ts';
 import { allMutations } from './mutations/lists/all.ts';
-import { background, firstProcesses, isolated, onEachNode, onOuterNodes, onRequest, pathOf, slow } from './suites.ts';
+import { background, core, isolated, onEachNode, onOuterNodes, onRequest, pathOf } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
@@ -33,8 +33,7 @@ test('each guarantee of the consistency page names tests that the gate runs', ()
 test('the lists name files that exist', () => {
   const names = [
     ...isolated,
-    ...firstProcesses,
-    ...slow,
+    ...core,
     ...background,
     ...onEachNode,
     ...onOuterNodes,
@@ -73,4 +72,17 @@ test('no known bug depends on a file of which the gate skips tests', () => {
 test('each file that replaces a module runs isolated', () => {
   const replacing = sources.filter(({ text }) => /^vi\.mock\(/m.test(text)).map(({ path }) => path);
   expect(replacing.filter((path) => !isolated.map(pathOf).includes(path))).toEqual([]);
+});
+
+test('no test of the core measures the heap or CPU time', () => {
+  const measures = /\/garbage\.ts'|process\.(cpu|memory)Usage\(|from\s'node:v8'/;
+  expect(core.filter((name) => measures.test(read(pathOf(name))))).toEqual([]);
+});
+
+test('each test of the core that advances the clock of a member stops real time', () => {
+  const mixing = core.filter((name) => {
+    const text = read(pathOf(name));
+    return /(clock|registry)\.advance\(/.test(text) && !text.includes('/virtual-time.ts');
+  });
+  expect(mixing).toEqual([]);
 });

@@ -1,5 +1,7 @@
 /** These lists decide which command runs which tests. A name is the path of a file below `test/`, without `.test.ts`. */
 
+import { readdirSync } from 'node:fs';
+
 export const pathOf = (name: string): string => `test/${name}.test.ts`;
 
 /**
@@ -15,9 +17,6 @@ export const isolated: readonly string[] = [
   'storage/disk-files',
   'transport/grpc/listen-address',
 ];
-
-/** `npm test` runs these with real processes. The rest of `process/` and `ui/` is left to the gate. */
-export const firstProcesses: readonly string[] = ['process/readme', 'process/python-client', 'process/cold-start'];
 
 /** These files try many combinations, random inputs or attacks. `npm test` and `npm run check` leave them out. */
 export const searches: readonly string[] = [
@@ -43,95 +42,50 @@ export const searches: readonly string[] = [
   'storage/random-log',
 ];
 
-/** `npm test` leaves these files to the gate. Each takes more than about six seconds in a run on two cores. */
-export const slow: readonly string[] = [
-  ...searches,
-  'agent/containers/follower',
-  'agent/memory/after-cut',
-  'agent/services/guarded-maintenance',
-  'agent/services/host-services',
-  'agent/services/keeping',
-  'agent/services/vouching',
-  'api/access',
-  'api/access/nodes/every-write',
-  'api/admission/held-memory',
-  'api/admission/long-answers',
-  'api/admission/places',
-  'api/consul/nodes',
-  'api/grpc/grpc-clients',
-  'api/grpc/protocol/grpc-protocol',
-  'api/http/foreign-writes',
-  'api/http/rest-connections',
-  'api/mcp-registry/servers',
-  'api/mcp/tools',
-  'api/rest/prometheus-targets',
-  'api/rest/rest-server',
-  'api/selector/interfaces',
-  'api/test-registry',
-  'api/traffic',
-  'api/xds/full-member',
-  'base/runtime/young-generation',
-  'cli/commands/cluster/member',
-  'cli/commands/instances/keep-alive',
-  'cli/drain/command-line',
-  'cli/local-registry',
-  'client-cases/environment',
-  'client/calls/calls',
-  'client/calls/causes',
-  'client/calls/failures',
-  'client/discovery/long-outage',
-  'client/discovery/service-view',
-  'client/discovery/waiting',
-  'client/locks/leaders',
-  'client/locks/locks',
-  'client/registration/kept-registration',
-  'client/sources/source-calls',
-  'docs/chart',
-  'docs/chart-hooks',
-  'fields/round-trip',
-  'history/archive/event-archive',
-  'history/topic-index',
-  'http2/connection',
-  'linearizability/random-histories',
-  'member/backup/backup',
-  'member/failing-reports',
-  'member/leases/lease-keeper',
-  'member/leases/mass-silence',
-  'member/log/lag-detector',
-  'member/log/snapshot-transfers',
-  'member/log/stored-state',
+/** Returns the tests that lie directly in a folder, without the searches and the isolated files. */
+function testsIn(folder: string, { except = [] }: { readonly except?: readonly string[] } = {}): string[] {
+  const omitted = [...searches, ...isolated, ...except.map((name) => `${folder}/${name}`)];
+  return readdirSync(new URL(folder, import.meta.url))
+    .filter((file) => file.endsWith('.test.ts'))
+    .map((file) => `${folder}/${file.replace('.test.ts', '')}`)
+    .filter((name) => !omitted.includes(name));
+}
+
+/**
+ * `npm test` runs these tests of the core, and the gate runs all others afterwards. The exceptions are slow, or they
+ * measure the heap or CPU time, which depend on what else runs.
+ */
+export const core: readonly string[] = [
+  ...testsIn('raft'),
+  ...testsIn('raft/paper'),
+  ...testsIn('raft/problems'),
+  ...testsIn('raft/roles'),
+  ...testsIn('storage', { except: ['durable-storage'] }),
+  'transport/memory-transport',
+  'transport/peer-codec',
+  ...testsIn('registry', { except: ['key-store', 'refused-copies', 'whole-state'] }),
+  ...testsIn('registry/catalog', { except: ['record-memory'] }),
+  ...testsIn('registry/locks'),
+  ...testsIn('roster', { except: ['days', 'footprint'] }),
+  ...testsIn('member/leases'),
+  ...testsIn('member/log', { except: ['lag-detector', 'stored-state'] }),
+  ...testsIn('model/queries'),
   'member/member',
-  'member/membership/healing',
-  'member/membership/membership',
-  'member/service/guarded-drains',
-  'member/service/local-registry',
-  'member/service/watching',
-  'model/sources/source-puts',
-  'model/stored/memory-estimate',
-  'registry/catalog/catalog',
-  'registry/invariants',
-  'registry/key-store',
-  'registry/locks/elections',
-  'registry/snapshot',
-  'registry/whole-state',
-  'roster/days',
-  'roster/footprint',
-  'roster/rosters',
-  'server/security/client-tls',
-  'server/security/open-access',
-  'server/security/refused-heartbeats',
-  'server/sign-in/providers',
-  'server/sign-in/sign-in',
-  'simulation/fleet/stories',
-  'simulation/simulation',
-  'storage/durable-storage',
-  'transport/grpc/grpc-failures',
-  'transport/grpc/grpc-transport',
-  'transport/tls/peer-tls',
-  'views/overview-maker',
-  'views/reach-of-clients',
-  'views/search',
-  'views/verdict/histories',
+  'member/membership/feature-levels',
+  'member/membership/founding',
+  'member/service/leaders',
+  'simulation/core-worlds',
+  'api/rest/rest-server',
+  ...testsIn('client-cases'),
+  // These files start real members.
+  'process/readme',
+  'process/python-client',
+  // Any change can break these checks of the whole project.
+  ...testsIn('structure'),
+  'docs/generated',
+  'docs/links',
+  'mutations/lists',
+  'suites',
 ];
 
 /**
@@ -148,7 +102,6 @@ export const background: readonly string[] = [
   'registry/key-store',
   'registry/whole-state',
   'roster/days',
-  'roster/rosters',
   'simulation/fleet/seeds',
   'simulation/fleet/stories',
   'simulation/simulation',

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { timeLimit } from '../background/time-limit.ts';
 import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
+import { coreSeeds } from './core-seeds.ts';
 import { describeViolation, replayCommand } from './replay.ts';
 import { simulate } from './run.ts';
 import {
@@ -54,7 +55,7 @@ async function expectToHold(seed: number): Promise<void> {
 const limitMs = timeLimit(120_000);
 
 describe('a simulated cluster keeps its promises while everything fails', () => {
-  test.each(fixedSeeds)('under seed %i', expectToHold, limitMs);
+  test.each(fixedSeeds.filter((seed) => !coreSeeds.includes(seed)))('under seed %i', expectToHold, limitMs);
 
   test.each(longSeeds)('in several worlds under seed %i', expectToHold, limitMs);
 
