@@ -1,9 +1,19 @@
-import { expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { listChangedFiles } from '../scripts/check/changed-files.ts';
 import { nearbyTests } from '../scripts/check/nearby-tests.ts';
 
 const tests = [
   'test/gate.test.ts',
+  'test/client/by-name/fetch-urls.test.ts',
+  'test/client-cases/calls.test.ts',
   'test/docs/links.test.ts',
+  'test/process/python-client.test.ts',
+  'test/process/python-lint.test.ts',
+  'test/process/python-stubs.test.ts',
   'test/registry/snapshot.test.ts',
   'test/registry/locks/claims.test.ts',
   'test/registry/locks/sessions.test.ts',
@@ -18,10 +28,34 @@ test.each([
   ['test/registry/locks/claims.test.ts', ['registry/locks/claims']],
   ['test/registry/locks/deleted.test.ts', []],
   ['src/README.md', ['docs/links']],
+  ['src/client/by-name/balancer.ts', ['client/by-name/fetch-urls', 'client-cases/calls']],
+  ['clients/python/src/chora_manifest_client/client.py', ['process/python-lint', 'process/python-stubs']],
+  ['clients/python/README.md', ['docs/links']],
+  ['test/client-cases/call-cases.json', ['client-cases/calls', 'process/python-lint', 'process/python-stubs']],
   ['.ci/run', ['gate']],
   ['src/wire/messages.ts', []],
   ['LICENSE', []],
 ])('a change of %s runs %j and the tests of the structure', (file, expected) => {
   const paths = [...expected, 'structure/structure'].map((name) => `test/${name}.test.ts`);
   expect(nearbyTests([file], tests)).toEqual(paths.sort());
+});
+
+test('the changed files include the commits of a branch, but not the later commits of main', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'manifest-check-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const author = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
+  const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: 'true' };
+  const git = (...parameters: string[]) => execFileSync('git', [...author, ...parameters], { cwd, env, stdio: 'pipe' });
+  const commit = (file: string) => {
+    writeFileSync(join(cwd, file), file);
+    git('add', file);
+    git('commit', '--message', file);
+  };
+  git('init', '--initial-branch=main');
+  commit('edited');
+  commit('only-in-main');
+  git('switch', '--create', 'work', 'main~');
+  commit('committed');
+  for (const file of ['edited', 'untracked']) writeFileSync(join(cwd, file), 'new text');
+  expect(listChangedFiles(cwd)).toEqual(['committed', 'edited', 'untracked']);
 });

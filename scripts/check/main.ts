@@ -1,26 +1,19 @@
-/** `npm run check`: checks the format and the types, and runs the tests that lie nearest to the uncommitted changes. */
+/** `npm run check`: checks the format and the types, and runs the tests that lie nearest to the changed files. */
 
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { nearbyTests } from './nearby-tests.ts';
-
-const git = (...parameters: string[]): string[] =>
-  execFileSync('git', parameters, { encoding: 'utf8', maxBuffer: 2 ** 26 })
-    .split('\0')
-    .filter(Boolean);
+import { listChangedFiles, listTestFiles } from './changed-files.ts';
+import { nearbyTests, pythonTests } from './nearby-tests.ts';
 
 async function passes(program: string, parameters: readonly string[], shell = false): Promise<boolean> {
   const [code] = await once(spawn(program, parameters, { stdio: 'inherit', shell }), 'close');
   return code === 0;
 }
 
-const untracked = git('ls-files', '-z', '--others', '--exclude-standard');
-const changed = [...git('diff', '-z', '--name-only', '--no-renames', 'HEAD'), ...untracked];
-const allTests = [...git('ls-files', '-z', 'test'), ...untracked].filter((file) => /^test\/.*\.test\.ts$/.test(file));
-const tests = nearbyTests(changed, allTests);
+const tests = nearbyTests(listChangedFiles('.'), listTestFiles('.'));
 
-const needingBuild = tests.filter((test) => /^test\/(process|ui)\//.test(test));
-const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--mode=quick', '--project=unit', '--project=isolated'];
+const needingBuild = tests.filter((test) => /^test\/(process|ui)\//.test(test) && !pythonTests.includes(test));
+const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--mode=quick'];
 
 // The type check uses one core, and the tests wait for much of their time, so the two run side by side.
 const results = await Promise.all([

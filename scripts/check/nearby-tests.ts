@@ -11,6 +11,15 @@ const otherFolders: readonly (readonly [RegExp, string])[] = [
   [/^scripts\/check\/|^\.ci\//, 'test'],
 ];
 
+/** These tests of the Python client need no build. */
+export const pythonTests = ['test/process/python-lint.test.ts', 'test/process/python-stubs.test.ts'];
+
+/** Both clients pass the cases in `test/client-cases/`. Each row names files, and prefixes of the tests that they also run. */
+const furtherTests: readonly (readonly [RegExp, readonly string[]])[] = [
+  [/^clients\/python\/(?!.*\.md$)|^test\/client-cases\/.*\.json$/, pythonTests],
+  [/^src\/(client|model)\//, ['test/client-cases/']],
+];
+
 function mirroredFolder(changed: string): string | undefined {
   const other = otherFolders.find(([pattern]) => pattern.test(changed));
   if (other) return other[1];
@@ -35,5 +44,9 @@ export function nearbyTests(changed: readonly string[], tests: readonly string[]
     const folder = mirroredFolder(file);
     return folder === undefined ? [] : nearestTests(folder);
   });
-  return [...new Set([...chosen, ...always.flatMap(testsIn)])].sort();
+  const prefixes = furtherTests
+    .filter(([pattern]) => changed.some((file) => pattern.test(file)))
+    .flatMap(([, paths]) => paths);
+  const further = tests.filter((test) => prefixes.some((prefix) => test.startsWith(prefix)));
+  return [...new Set([...chosen, ...further, ...always.flatMap(testsIn)])].sort();
 }
