@@ -131,6 +131,8 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const set = { ...(draining ? { draining } : {}), ...(weight === undefined ? {} : { weight }) };
     const lease = { status: 'up', last_heartbeat: now, registered_at, revision, lease_id } as const;
     const after: InstanceRecord = { ...(registration as Omit<Registration, 'checks'>), ...lease, ...set };
+    // A catalog needs the instances in the order of their leases.
+    this.#instances.delete(keyOf(name, id));
     this.#instances.set(keyOf(name, id), after);
     this.#happened(before ? 'updated' : 'registered', after, before);
     return {

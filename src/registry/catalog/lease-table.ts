@@ -12,6 +12,7 @@ export class LeaseTable {
   readonly #blocks = new Map<number, number[]>();
   /** The first lease id. Keys are offsets from it, because a map finds small integers several times faster. */
   #first: number | undefined;
+  #last = Number.NEGATIVE_INFINITY;
 
   slotOf(leaseId: number): number | undefined {
     const key = leaseId - (this.#first ?? 0);
@@ -26,8 +27,10 @@ export class LeaseTable {
     return undefined;
   }
 
-  /** @param leaseId must be greater than all lease ids that were added before */
+  /** @throws Error unless the lease ids ascend. Otherwise `slotOf` would miss leases, and no member could load the snapshot. */
   add(leaseId: number, slot: number): void {
+    if (leaseId <= this.#last) throw new Error(`Lease ${leaseId} is added after lease ${this.#last}.`);
+    this.#last = leaseId;
     this.#first ??= leaseId;
     const key = leaseId - this.#first;
     const item = slot * leasesPerBlock + ((key - blockOf(key) * leasesPerBlock) | 0);

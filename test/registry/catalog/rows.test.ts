@@ -3,6 +3,7 @@ import { isStatusOnly } from '../../../src/history/watching.ts';
 import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
 import type { RegistrationOutline } from '../../../src/model/outline.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
+import { LeaseTable } from '../../../src/registry/catalog/lease-table.ts';
 import { instanceOf, pack } from '../../../src/registry/catalog/packed-registration.ts';
 import type { Profile } from '../../../src/registry/catalog/profiles.ts';
 import { Rows } from '../../../src/registry/catalog/rows.ts';
@@ -56,6 +57,12 @@ test.each(['at', 'registrationAt', 'stateAt', 'remove', 'all'] as const)('%s rej
   const slot = rows.add(plain, pack(plain.registration));
   rows.remove(slot);
   expect(() => rows[method](slot)).toThrow(/Slot 0 has no row|free slots/);
+});
+
+test.each([6, 7])('the table of leases rejects lease %i after lease 7', (leaseId) => {
+  const leases = new LeaseTable();
+  leases.add(7, 0);
+  expect(() => leases.add(leaseId, 1)).toThrow(`Lease ${leaseId} is added after lease 7.`);
 });
 
 test.each([{ tags: ['staging'] }, { metadata: { tags: 'staging' } }])(
