@@ -10,7 +10,7 @@ import { isMainThread } from 'node:worker_threads';
 
 if (isMainThread) register(import.meta.url);
 
-/** By what a file holds, so that nothing in it can be out of date: most of a program's start was spent on this. */
+/** The cache is keyed by a file's content, so it is never stale. Compiling would take most of a program's start. */
 const cache = fileURLToPath(new URL('../node_modules/.cache/run-typescript/', import.meta.url));
 
 /** Called by Node, in its thread for loading modules. */

@@ -11,7 +11,7 @@ export type Via = 'leader' | 'follower' | 'all';
 /** One of those that are compared: a system and what it is asked. */
 export interface Contender {
   readonly system: System;
-  /** As the table names it, such as `heartbeat, REST`. */
+  /** The table shows this name, such as `heartbeat, REST`. */
   readonly operation: string;
   readonly request: Request;
   /** Operations in one request; 1 unless it is a batch. */

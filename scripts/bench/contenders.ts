@@ -15,7 +15,7 @@ export interface Load {
   readonly tolerance?: readonly [less: number, more: number];
   /** What the state must show afterwards. With `new`, no id is used twice. */
   readonly effect?: 'renewal' | 'write' | 'new';
-  /** Of a batch. */
+  /** A batch has this many operations. */
   readonly operationsPerRequest?: number;
 }
 

@@ -3,7 +3,7 @@ import { fillText } from './load/template.ts';
 import type { ManifestSystem } from './systems/manifest-system.ts';
 import { instancePath } from './workloads.ts';
 
-/** Of how many instances it is looked up whether they were heard of. */
+/** This many instances are looked up to check that their heartbeats arrived. */
 const samples = 20;
 
 /**

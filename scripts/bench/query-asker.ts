@@ -5,7 +5,7 @@ import { clusterServiceName, registryServiceName, serviceOf } from '../../src/wi
 /** A request of the benchmark of queries. A process of its own sends it, so that reading responses does not block the measured loop. */
 export type Question =
   | { readonly face: 'rest'; readonly path: string; readonly method?: string; readonly body?: unknown }
-  /** Until the present state is complete. */
+  /** The stream is read until the present state is complete. */
   | { readonly face: 'sse'; readonly path: string }
   | { readonly face: 'grpc'; readonly method: string; readonly request: object }
   | { readonly face: 'grpc-watch'; readonly request: object };
@@ -17,7 +17,7 @@ export interface Asked {
 }
 
 export interface Answered {
-  /** Of the last answer. */
+  /** The last response took this long. */
   readonly ms: number;
   /** HTTP status, or `OK` over gRPC; an error's message otherwise. */
   readonly status: string;

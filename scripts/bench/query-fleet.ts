@@ -14,7 +14,7 @@ const environments = ['development', 'staging', 'production'] as const;
 /** One service has a tenth of all instances; the others share the rest. */
 export const hotService = 'hot';
 
-/** Of one of its instances. */
+/** This id belongs to an instance of `hotService`. */
 export const hotId = idOf(hotService, 3);
 
 /** Nobody reports while queries are measured. */
@@ -32,7 +32,7 @@ const mostBytes = 10_000;
 
 /** What a member lists while it is measured. */
 export interface Fleet {
-  /** By default. */
+  /** The fleet has this many instances by default. */
   readonly instances: number;
   readonly services: number;
   /** Changes an ordinary registration. */

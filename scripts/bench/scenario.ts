@@ -6,7 +6,7 @@ import type { System } from './systems/system.ts';
 
 /** One measurement of the benchmark, under `scenarios/`. */
 export interface Scenario {
-  /** As `--only` takes it. */
+  /** `--only` takes this name. */
   readonly name: string;
   readonly title: string;
   run(stage: Stage): Promise<Measured>;
@@ -15,7 +15,7 @@ export interface Scenario {
 /** What a scenario works with. All that it starts is ended after it, whatever happens. */
 export interface Stage {
   readonly settings: StageSettings;
-  /** On the disk that is measured; emptied after the scenario. */
+  /** The directory is on the disk that is measured, and is emptied after the scenario. */
   readonly directory: string;
   /** Aborted when the benchmark is interrupted. */
   readonly signal: AbortSignal;
@@ -73,7 +73,7 @@ export interface Row {
   readonly case: string;
   readonly system: string;
   readonly operation: string;
-  /** By column key; medians where there were several rounds. */
+  /** The keys are those of the columns. The values are medians if there were several rounds. */
   readonly values: Readonly<Record<string, number | string | null>>;
   readonly rounds?: readonly Readonly<Record<string, number>>[];
 }

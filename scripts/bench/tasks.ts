@@ -18,7 +18,7 @@ const machine = new MachineDriver();
 const { catalog } = machine.state;
 const index = new TaskIndex(Number.POSITIVE_INFINITY);
 
-/** As after a change of the registry: the index looks at every service first. */
+/** The index looks at every service first, as it does after a change of the registry. */
 function find(task: string): string[] {
   inOneGo(index.updating(catalog, 0));
   return inOneGo(index.finding(catalog, { task, limit: 3 })).map(({ registration }) => registration.name);

@@ -6,7 +6,7 @@ import { referenceTables } from './tables.ts';
 export interface Page {
   readonly path: string;
   readonly stored: string;
-  /** With the tables as their sources have them now. */
+  /** This is the text of the page, with its tables generated from their current sources. */
   readonly generated: string;
 }
 

@@ -13,7 +13,7 @@ const callsPerConnection = 100;
 /** With more long responses, the member closes the oldest. */
 const trickledRequests = 7;
 
-/** Of what this process has not sent yet. */
+/** The attack opens no connection while this process has this many bytes left to send. */
 const mostUnsentBytes = 64 * 1024 * 1024;
 
 /** Opens connections with hostile requests for a while. They stay open until it is closed. */

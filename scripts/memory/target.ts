@@ -34,7 +34,7 @@ export const conditions = [
 ] as const;
 export type Condition = (typeof conditions)[number];
 
-/** In MiB. `kept` is the heap after a garbage collection, the others are peaks. */
+/** The values are in MiB. `kept` is the heap after a garbage collection, and the others are peaks. */
 export type Memory = Readonly<Record<'heap' | 'kept' | 'rss', number>>;
 
 /** With 9 KB each, they take most of the quota for one client. */

@@ -6,7 +6,7 @@ const differentStreams = 500;
 
 type Subscription = Pick<XdsRequest, 'names'> & { readonly region?: string };
 
-/** For each shape, what its streams ask for. */
+/** This maps each shape to the resources that its streams request. */
 const subscriptions = {
   plain: () => [{ names: [largeService] }],
   regions: () => times(differentStreams, (i) => ({ names: [largeService], region: `region-${i}` })),

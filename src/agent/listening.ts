@@ -12,7 +12,7 @@ export const isEveryInterface = (host: string): boolean => host === '0.0.0.0' ||
 /** A machine without IPv6 refuses a listener with one of these codes. */
 const withoutIpv6: ReadonlySet<string | undefined> = new Set(['EAFNOSUPPORT', 'EPROTONOSUPPORT', 'EADDRNOTAVAIL']);
 
-/** As in Consul, `0.0.0.0` stands for both IP versions. A list that names IPv6 addresses gets only those. */
+/** `0.0.0.0` stands for both IP versions, as in Consul. A list that names IPv6 addresses gets only those. */
 const impliesIpv6 = (hosts: readonly string[]): boolean =>
   hosts.includes('0.0.0.0') && !hosts.some((host) => isIPv6(host));
 

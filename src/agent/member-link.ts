@@ -3,7 +3,7 @@ export interface MemberRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   /** The path with its query, such as `/v1/agent/services?agent=web-4`. */
   readonly path: string;
-  /** Without a token, the request gets the token of the agent. With an empty token, it gets none. */
+  /** The default is the token of the agent. An empty string sends the request without a token. */
   readonly token?: string | undefined;
   /** A value that is sent as JSON. */
   readonly body?: unknown;

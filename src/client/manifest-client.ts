@@ -339,7 +339,7 @@ export class ManifestClient {
    * @throws RegistryError if the registry rejects the query, or if no member responds at the beginning
    */
   watch(query?: InstanceWatchQuery, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void>;
-  /** With `cluster_events: true`, the watch also yields the events of the registry itself. */
+  /** The watch also yields the events of the registry itself if the query has `cluster_events: true`. */
   watch(query: ClusterWatchQuery, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void>;
   watch(query: ClusterWatchQuery = {}, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void> {
     return this.calls.watch(queryCopy(query), options);

@@ -28,7 +28,7 @@ const shortestSafeToken = 16;
 /** Node.js 20 reached its end of life in April 2026. It works, but fixes of HTTP/2 and TLS are missing. */
 const oldestSupportedNode = 22;
 
-/** With a smaller heap, the limits in docs/limits.md no longer keep a member from running out of memory. */
+/** The limits in docs/limits.md keep a member from running out of memory only if its heap is at least this large. */
 const leastHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */

@@ -80,7 +80,7 @@ export interface MemberOptions {
   readonly backupEverySeconds: number;
   readonly backupKeep: number;
   readonly maxInstances: number;
-  /** With `null`, the quota is a share of the smallest heap in the cluster. */
+  /** The value `null` makes the quota a share of the smallest heap in the cluster. */
   readonly maxStateBytes: number | null;
   readonly maxKeys: number;
   readonly requestTimeoutMs: number;

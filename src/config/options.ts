@@ -97,7 +97,7 @@ function brokenRules(values: Partial<OptionValues>, given: ReadonlyMap<string, G
     });
 }
 
-/** Without an option for it, a member uses the secret that `join` or `member invite` has put into its data directory. */
+/** A member uses the secret that `join` or `member invite` has put in its data directory, unless an option sets one. */
 function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> {
   if (values['cluster-secret'] || values['cluster-secret-file'] || !values['data-dir']) return values;
   const file = secretFileIn(values['data-dir']);

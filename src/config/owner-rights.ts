@@ -29,7 +29,7 @@ export interface FileUse {
   readonly isEntrusted?: ((uid: number, path: string) => boolean) | undefined;
 }
 
-/** With `O_PATH`, Linux only locates a file, so opening a device has no effect. */
+/** `O_PATH` makes Linux only locate a file, so opening a device has no effect. */
 export const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
 
 export const maxLinks = 40;

@@ -127,7 +127,7 @@ function shownDefinition(probe: Fields, { check }: CheckDefinition): CheckDefini
   return Object.fromEntries(entries.filter(([, value]) => value));
 }
 
-/** As in Consul, the check of a node removes nothing. */
+/** The check of a node removes nothing, as in Consul. */
 function asNodeCheck({ definition }: CatalogCheck): CheckDefinition {
   const { remove_after: _removal, ...check } = definition.check;
   if (check.type === 'ttl')

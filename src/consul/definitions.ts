@@ -12,7 +12,7 @@ import * as known from './known-fields.ts';
  */
 
 export interface CheckDefinition extends ConsulCheck {
-  /** For the type `ttl`, the timeout is the TTL. */
+  /** The timeout of a check of the type `ttl` is its TTL. */
   readonly check: CheckBody & { readonly id: string };
 }
 

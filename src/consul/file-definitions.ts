@@ -92,7 +92,7 @@ export function objectsIn(object: Written, key: 'service' | 'check', mistake: Mi
   throw mistake(`"${key}" must be an object, and "${key}s" a list of objects`, object, wrongKey);
 }
 
-/** In HCL, and in JSON that was converted from HCL, a block is a list of one object. */
+/** A block is a list of one object, both in HCL and in JSON that was converted from HCL. */
 export function listIn(object: Written, key: string): readonly unknown[] {
   return [valueIn(object, key) ?? []].flat();
 }

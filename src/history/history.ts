@@ -41,7 +41,7 @@ const maxRememberedChanges = 10_000;
 /** The fixed cost of a cached page, counted in changes. Even an empty page has a histogram of up to 240 intervals. */
 const changesPerPage = 100;
 
-/** In the page cache, this many characters of a query count as one change. A query can have 50,000 characters. */
+/** The page cache counts this many characters of a query as one change. A query can have 50,000 characters. */
 const charactersPerChange = 100;
 
 /** Creates the cache of result pages, whose keys are the queries as JSON. */

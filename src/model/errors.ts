@@ -47,7 +47,7 @@ const problems = [
   'unreachable',
   /** The certificate of a member is not from a CA that the client trusts. */
   'untrusted_certificate',
-  /** By the client's clock, the certificate of a member or its CA has expired, or is not valid yet. */
+  /** The certificate of a member or its CA has expired, or is not valid yet, by the client's clock. */
   'certificate_dates',
   /** The client has tried its members, and none of them has served the call. */
   'no_member_responded',

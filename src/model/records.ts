@@ -48,7 +48,7 @@ export interface RegistrationBody {
   readonly interfaces: Readonly<Record<string, string>>;
   readonly metadata?: Metadata;
   readonly ttl?: Partial<Ttl>;
-  /** With checks, the instance needs no heartbeats, unless one has the type `ttl`. */
+  /** An instance with checks needs no heartbeats, unless a check has the type `ttl`. */
   readonly checks?: readonly CheckBody[] | undefined;
   /** If true, the instance needs no heartbeats, and stays listed until it is deregistered. */
   readonly permanent?: boolean | undefined;

@@ -175,16 +175,16 @@ export interface CatalogConditions {
   readonly status?: QueryableStatus | undefined;
   /** Each of these tags must be on at least one instance of the service. */
   readonly tags?: readonly string[] | undefined;
-  /** At least one instance must have this interface type. */
+  /** The service must have an instance with this interface type. */
   readonly interface?: string | undefined;
   /**
    * At least one instance must be in this environment. The status, versions and counts then cover only this
    * environment.
    */
   readonly environment?: string | undefined;
-  /** At least one instance must have exactly this version. Ranges are rejected. */
+  /** The service must have an instance with exactly this version. Ranges are rejected. */
   readonly version?: string | undefined;
-  /** At least one instance must have this owner, and at least one instance must be in this region. */
+  /** The service must have an instance with this owner, and an instance in this region. The two may differ. */
   readonly metadata?: { readonly owner?: string; readonly region?: string } | undefined;
 }
 

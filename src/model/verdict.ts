@@ -41,7 +41,7 @@ export const verdictStates = {
   restart_overdue: { word: 'stuck in a restart', needsAttention: true, serves: true },
   /** No instance is lost, but callers report that one fails them, or the service itself reaches no others. */
   failing_calls: { word: 'failing calls', needsAttention: true, serves: true },
-  /** As many instances serve as before, apart from those that were stopped or drained. */
+  /** The service has as many serving instances as before, apart from those that were stopped or drained. */
   up: { word: 'up', needsAttention: false, serves: true },
   /** No local instance has failed or serves, and a peer region serves. */
   remote: { word: 'up', needsAttention: false, serves: true },

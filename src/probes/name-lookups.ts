@@ -107,7 +107,7 @@ export class NameLookups {
     this.#failures.set(name, (this.#failures.get(name) ?? 0) + 1);
   }
 
-  /** In an outage all names fail at once, and they share one test. */
+  /** All names fail at once in an outage, so they share one test. */
   #doesServerWork(): Promise<boolean> {
     this.#serverTest ??= this.#resolveControlName().finally(() => {
       this.#serverTest = undefined;

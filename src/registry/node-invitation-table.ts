@@ -13,7 +13,7 @@ import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { TokenTable } from './token-table.ts';
 
-/** At this number, a new invitation takes the place of the oldest invitation that has ended. */
+/** A new invitation replaces the oldest invitation that has ended, once the table has this many. */
 export const maxNodeInvitations = 1_000;
 
 /** The name of a node has no colon, so it cannot be an IPv6 address. */

@@ -9,7 +9,7 @@ import type { RosterTable } from './roster-table.ts';
 /** Finding the oldest rosters takes a pass over all of them, so each pass frees more than it must. */
 const keptBytes = maxDepartedBytes * 0.8;
 
-/** In the first round, each roster keeps what its alarm rests on. So counts become too low before any alarm ends. */
+/** The first round keeps what each roster's alarm rests on. So counts become too low before any alarm ends. */
 export function* forgettingOldest(table: RosterTable, changed: (roster: Roster) => void): Sliced<void> {
   const oldestFirst = yield* findingOldest(table);
   for (const keepsAlarm of [true, false]) {

@@ -5,7 +5,7 @@ import type { Instance } from '../model/machine.ts';
 import { hostOf } from '../model/nodes/hosts.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
 
-/** On several hosts, fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
+/** Fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
 const leastApart = 3;
 
 /**

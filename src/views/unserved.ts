@@ -20,7 +20,7 @@ import {
 import { xdsEndpointOf } from '../model/xds/endpoint.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 
-/** With the default times, a handover has ended 30 s after the former leader's last heartbeat. */
+/** A handover with the default times has ended 30 s after the former leader's last heartbeat. */
 const handoverMs = 35_000;
 
 const always = () => true;

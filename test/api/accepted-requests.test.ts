@@ -8,7 +8,10 @@ import { HandClock } from '../member/hand-clock.ts';
 import { RandomRequests, type Send } from './accepted-requests/random-requests.ts';
 import { ServedMember, tickMs } from './accepted-requests/served-member.ts';
 
-/** To search with other seeds: `REQUEST_SEED=1000 REQUEST_SEEDS=500 npx vitest run test/api/accepted-requests.test.ts`. */
+/**
+ * This command tries other seeds:
+ * `REQUEST_SEED=1000 REQUEST_SEEDS=500 npx vitest run test/api/accepted-requests.test.ts`.
+ */
 const firstSeed = Number(process.env.REQUEST_SEED ?? 1);
 const seedCount = Number(process.env.REQUEST_SEEDS ?? (isLongRun ? 40 : 2));
 const seeds = Array.from({ length: seedCount }, (_, index) => firstSeed + index);

@@ -122,7 +122,7 @@ describe.each(Object.entries(restServers))('the tokens that are accepted by %s',
     return () => testServer.close();
   });
 
-  /** On a connection of its own: one that Fastify has served never returns to the fast path. */
+  /** Each request gets its own connection, because one that Fastify has served never returns to the fast path. */
   async function outcomeOf({ method, body }: Endpoint, path: string, headers: Readonly<Record<string, string>>) {
     const text = body?.required ? JSON.stringify(body.example) : undefined;
     const agent = new Agent({ keepAlive: true });

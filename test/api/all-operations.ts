@@ -50,7 +50,7 @@ interface Target {
 
 export const claimId = 'the-id-of-a-claim';
 
-/** Without a prefix. */
+/** The path has no prefix. */
 export function pathOf({ id, path }: Endpoint, target: Target): string {
   return (
     path

@@ -214,7 +214,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     }
   }
 
-  /** For the history. */
+  /** Records a change in the history. */
   #happened(type: ChangeType, after: InstanceRecord, before: InstanceRecord | undefined): void {
     const atMs = startMs + this.#seconds * 1_000;
     const previous = before ? instanceOf(before) : null;

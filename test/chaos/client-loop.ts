@@ -11,7 +11,7 @@ const avoidMs = 500;
 const restMs = { least: 5, most: 30 };
 const backOffMs = { least: 100, most: 300 };
 
-/** Of its requests, this share is about an instance of its own: what a reader must find there is always certain. */
+/** This share of a client's requests is about its own instance, for which the result of a read is always certain. */
 const ownShare = 0.3;
 
 /** Then it turns to a new one, as it does after an unknown outcome. So the end of many instances is certain, also in a short run. */

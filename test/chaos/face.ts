@@ -23,7 +23,7 @@ export interface Face {
   close(): void;
 }
 
-/** For a client's single request: longer than a healthy cluster ever takes, short enough to go on elsewhere soon. */
+/** This is longer than a request to a healthy cluster ever takes, and short enough to try another member soon. */
 export const requestTimeoutMs = 3_000;
 
 /** Copies of one request that a client may send besides the one that is answered. */

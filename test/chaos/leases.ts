@@ -157,7 +157,7 @@ export class LeaseWatch {
     this.#finished = this.#run();
   }
 
-  /** From now on the whole cluster may begin anew: anybody may be unknown. */
+  /** The whole cluster may start cold after this call, so any instance may be `unknown`. */
   coldStartMayBegin(): void {
     this.#coldStartMs = Number.POSITIVE_INFINITY;
   }

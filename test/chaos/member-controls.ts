@@ -23,7 +23,7 @@ export class ControlFile {
     this.#path = path;
   }
 
-  /** For the member's process. */
+  /** The member's process needs these variables. */
   get environment(): Readonly<Record<string, string>> {
     return {
       CHAOS_CONTROLS: this.#path,

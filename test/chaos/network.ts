@@ -60,7 +60,7 @@ export class Network {
     return this.#faces.flatMap(({ rest, grpc }) => [rest, grpc]);
   }
 
-  /** Of one member's REST face, through its link. */
+  /** Returns the URL that reaches a member's REST API through its link. */
   restUrl(member: number): string {
     return `http://127.0.0.1:${this.#face(member).rest.port}`;
   }

@@ -51,10 +51,10 @@ export interface RunReport {
   readonly observers: ObserverCounts | null;
   /** Instances of which it was certain, without knowing the order of concurrent writes, what a reader must find. */
   readonly certainKeys: number;
-  /** Of every member's state, at the end; `null` when they did not come to one. */
+  /** All members have this hash of their state at the end. It is `null` if they did not converge. */
   readonly stateHash: string | null;
   readonly violations: readonly string[];
-  /** With the history and the members' logs, after a failure. */
+  /** This directory has the history and the members' logs after a failure. */
   readonly keptIn: string | null;
 }
 

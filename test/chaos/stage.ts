@@ -13,7 +13,7 @@ import { Observers } from './observers/observers.ts';
 import { RestTestServer } from './rest-face.ts';
 import { Traffic } from './traffic.ts';
 
-/** Of each kind of client, directly and through links of their own. */
+/** Each kind has this many clients, which connect directly or through links of their own. */
 const clientsOfAKind = 2;
 
 const readyWithinMs = 180_000;

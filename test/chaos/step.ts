@@ -13,9 +13,9 @@ export interface StepReport {
   readonly faults: readonly string[];
   /** Whom it struck. */
   readonly what: string;
-  /** From the beginning of the fault until everybody served again. */
+  /** This time runs from the beginning of the fault until all members served again. */
   readonly durationMs: number;
-  /** From the end of the fault until everybody served again. */
+  /** This time runs from the end of the fault until all members served again. */
   readonly recoveryMs: number;
   /** Longest time without an acknowledged write, all clients together, from the fault's beginning until everybody served. */
   readonly longestGapMs: number;

@@ -6,7 +6,7 @@ import { type Certainty, type Key, KeySupply } from './keys.ts';
 export interface TrafficCounts {
   acknowledgedWrites: number;
   reads: number;
-  /** Without an answer that tells whether it happened. */
+  /** These requests got no response that shows whether they took effect. */
   unknown: number;
   /** Refused for certain. */
   refused: number;

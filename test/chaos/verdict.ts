@@ -24,7 +24,7 @@ import type { Traffic, TrafficCounts } from './traffic.ts';
 /** Less than this a step means that nothing could have gone wrong: such a run shows nothing. */
 const leastPerStep = { acknowledgedWrites: 20, reads: 10, renewals: 10, looks: 5 };
 
-/** Of all instances; more than that undecided would be no verdict. */
+/** A run fails if the history checker leaves more than this share of all instances undecided. */
 const undecidedShareMax = 0.01;
 
 /** Leases that clients share outlast the longest run, and so do tombstones the use of an instance. */

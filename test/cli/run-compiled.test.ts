@@ -18,7 +18,7 @@ const writePart = (text: string) => writeFileSync(join(directory, 'part.cjs'), `
 const cacheFiles = () => readdirSync(join(directory, 'cache')).map((name) => join(directory, 'cache', name));
 const inodes = () => cacheFiles().map((file) => statSync(file).ino);
 
-/** With a new loader, like a new process. */
+/** Each run gets a new loader, like a new process. */
 async function run(): Promise<unknown> {
   vi.resetModules();
   return (await import('../../src/cli/run-compiled.ts')).runCompiled(join(directory, 'program.cjs'));

@@ -13,7 +13,7 @@ export interface PreparedAnswer {
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON; text as it is. */
   readonly body?: unknown;
-  /** Without the header that all responses of a registry have. */
+  /** A foreign response lacks the header that all responses of a registry have. */
   readonly foreign?: boolean;
   /** Close the connection instead of responding. */
   readonly hangUp?: boolean;

@@ -7,7 +7,7 @@ export interface SeenRequest {
   /** Which of the members, from 0 on. */
   readonly member: number;
   readonly method: string;
-  /** With the query string. */
+  /** The path includes the query string. */
   readonly path: string;
   readonly body: unknown;
   readonly atMs: number;

@@ -61,7 +61,7 @@ test.each([
   expect(() => parseFilter(text, shape)).toThrow(reason);
 });
 
-/** With only the parentheses that it needs: `not` binds before `and`, and that before `or`. */
+/** The expression has only the parentheses that it needs: `not` binds before `and`, and `and` before `or`. */
 function expression(random: SimulatedRandom, depth: number): { text: string; holds: boolean; binds: number } {
   const operand = (binds: number) => {
     const inner = expression(random, depth - 1);

@@ -5,7 +5,7 @@ import { type Browser, chromium } from 'playwright-core';
 /** The first one has no window, and opens a page with less than half of the CPU time. */
 const names = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 
-/** From `CHROMIUM_PATH` or the `PATH`; `null` if this machine has no such browser. */
+/** The path comes from `CHROMIUM_PATH` or the `PATH`. It is `null` if this machine has no such browser. */
 export const chromiumPath =
   process.env.CHROMIUM_PATH ??
   (process.env.PATH ?? '')

@@ -14,7 +14,7 @@ export const program = fileURLToPath(new URL('../../dist/cli/main.js', import.me
 /** The same program as users start it: bundled, and with a cache of its compiled code. */
 export const fastProgram = () => fileURLToPath(new URL('../../bin/chora-manifest.js', import.meta.url));
 
-/** Of every cluster that a test starts. */
+/** All test clusters share this secret. */
 export const clusterSecret = 'a-secret-of-a-cluster-that-only-tests-know';
 
 export const memberFlags = [
@@ -48,7 +48,7 @@ export interface ClusterOptions {
   readonly node?: string | undefined;
   /** Path of `bin/chora-manifest.js` of another release. */
   readonly program?: string | undefined;
-  /** For the cluster's own reads, if members allow none without a token. */
+  /** The harness reads with this token if the members allow no read without one. */
   readonly authToken?: string | undefined;
 }
 

@@ -23,7 +23,7 @@ const changes = z.strictObject({
 const headerLine = z.strictObject({
   type: z.literal('history'),
   model: z.enum(modelNames),
-  /** For the model `registry`: changes that may have happened by themselves. */
+  /** These changes may have happened without a request. They apply to the model `registry`. */
   options: changes.optional(),
 });
 

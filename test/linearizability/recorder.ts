@@ -69,7 +69,7 @@ export class HistoryRecorder<Input, Output> {
     return historyOf(this.#events);
   }
 
-  /** As JSON lines, for `npm run tool -- check-history`. @param model name of the model, for the file's first line */
+  /** `npm run tool -- check-history` reads this format. @param model name of the model, for the file's first line */
   toJsonLines(model: string, options?: Readonly<Record<string, unknown>>): string {
     const header = { type: 'history', model, ...(options ? { options } : {}) };
     return [header, ...this.#events].map((line) => `${JSON.stringify(line)}\n`).join('');

@@ -56,9 +56,9 @@ export class MemoryCluster {
   readonly members = new Map<string, Member>();
   /** Settings that only one member has, from its next start on. */
   readonly settingsOf = new Map<string, Partial<MemberSettings>>();
-  /** Of the members that store their history, from their next start on. */
+  /** A member that has an archive here stores its history in it, from its next start on. */
   readonly archives = new Map<string, EventArchive>();
-  /** By how much the wall clock of a member is ahead, in milliseconds, from its next start on. */
+  /** The wall clock of a member is ahead by this much, from its next start on. */
   readonly clockAheadMs = new Map<string, number>();
   /** The free space that the disk of a member reports. */
   readonly freeDiskBytes = new Map<string, number>();

@@ -9,7 +9,7 @@ import { type Mutation, mutated } from './mutation.ts';
 const project = join(import.meta.dirname, '../..');
 const read = (file: string) => readFileSync(join(project, file), 'utf8');
 
-/** With the conformance suites or the stories that it runs, which have the titles of its tests. */
+/** Reads a file with the conformance suites or the stories that it runs, which have the titles of its tests. */
 function readWithSuites(file: string): string {
   if (file.endsWith('/stories.test.ts'))
     return read(file) + readdirSync(join(project, dirname(file), 'stories')).join();

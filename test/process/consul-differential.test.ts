@@ -15,10 +15,10 @@ import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 const seeds = Array.from({ length: Number(process.env.CONSUL_SEEDS ?? (isLongRun ? 4 : 1)) }, (_, seed) => seed);
 const callsPerSeed = 300;
 
-/** Of nodes, of the service mesh, and numbers that each cluster counts by itself. */
+/** These fields describe nodes or the service mesh, or are numbers that each cluster counts by itself. */
 const ignored = /^(Node|NodeMeta|Datacenter|(Service)?(Proxy|Connect)|(Create|Modify)Index|ContentHash)$/;
 
-/** Without the deliberate differences from Consul. An empty list, map or text counts as absent. */
+/** Removes the deliberate differences from Consul. An empty list, map or text counts as absent. */
 function normalised(value: unknown): unknown {
   if (Array.isArray(value)) {
     const ofServices = value.filter((each) => each?.CheckID !== 'serfHealth');

@@ -45,7 +45,7 @@ function start(words: readonly string[]) {
   return { child, words, output, prints };
 }
 
-/** In this process, which takes much less CPU time. */
+/** The command runs in this process, which takes much less CPU time. */
 const run = (...words: readonly string[]) => runCommand(words);
 
 async function startMember(dataDirectory: string, ...words: readonly string[]) {

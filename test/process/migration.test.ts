@@ -7,7 +7,7 @@ import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { type Expected, type Scenario, unpackOldData } from '../migration/old-data.ts';
 
-/** With the options of the old release, which had no cluster secret. */
+/** The cluster gets the options of the old release, which had no cluster secret. */
 async function clusterWith(scenario: Scenario): Promise<readonly [Cluster, Expected]> {
   const env = { ...patientRequests, MANIFEST_STORAGE: 'level', MANIFEST_CLUSTER_SECRET: '' };
   const cluster = await Cluster.start({ nodes: scenario === 'one' ? 1 : 3, manual: true, env });

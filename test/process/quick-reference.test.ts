@@ -16,7 +16,7 @@ const env = { QUICK_REFERENCE: resolve(projectDirectory, given || '../shared/see
 const hasDocument = Boolean(given) || existsSync(env.QUICK_REFERENCE);
 const needs = hasDocument ? '' : ' (needs the path of the document in QUICK_REFERENCE)';
 
-/** As the runner lists them. Each takes its text from the document and runs it unchanged. */
+/** The programs are listed as in the runner. Each takes its text from the document and runs it unchanged. */
 const programs = [
   'client library API',
   'SAP-043: several interfaces',

@@ -37,7 +37,7 @@ afterAll(async () => {
   await cluster?.stop();
 });
 
-/** With the ports of the test. */
+/** Replaces the ports in the code with the ports of the test. */
 function local(code: string): string {
   return code
     .replaceAll('localhost:85', `localhost:${Math.floor(servicePort / 100)}`)

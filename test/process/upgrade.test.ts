@@ -43,7 +43,7 @@ test('a cluster under load is upgraded member by member, and can go back until t
   // Reported at the end.
   loaded.catch(() => {});
 
-  /** As docs/upgrade.md says. Without `program`, the current release starts. */
+  /** The restart follows docs/upgrade.md. Without `program`, the current release starts. */
   const restart = async (i: number, program?: string) => {
     expect(await cluster.kill(i, 'SIGTERM')).toBe(0);
     cluster.startMember(i, {}, program);

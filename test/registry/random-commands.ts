@@ -49,7 +49,7 @@ function hostedRegistration(): Registration {
   return { name, id, version, interfaces, metadata, ...own };
 }
 
-/** For each type of command: how often it comes, relative to the others, and how to make one. */
+/** Each type of command has a relative frequency, and a function that makes such a command. */
 type Generators = {
   readonly [C in Command as C['type']]: readonly [weight: number, make: (state: RegistryState) => Omit<C, 'type'>];
 };

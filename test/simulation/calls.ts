@@ -19,7 +19,7 @@ export type CallOutcome<T> =
 
 export interface CallSettings {
   readonly timeoutMs: number;
-  /** Of answers that never reach the client. */
+  /** This share of the responses never reaches the client. */
   readonly lostAnswers: number;
 }
 

@@ -16,7 +16,7 @@ const ids = ['a', 'b', 'c'];
 const name = 'checked';
 const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 25 };
 
-/** For a status to follow its target in a calm cluster. */
+/** A status must follow its target within this time in a calm cluster. */
 const patienceSeconds = 20;
 
 interface Target {

@@ -32,7 +32,7 @@ export interface Machine {
   /** Its data directory was emptied or replaced by an older copy: it must not take part. */
   wiped: boolean;
   restartDue: boolean;
-  /** Of the snapshot that its state began with. */
+  /** The member's state began with the snapshot at this index. */
   snapshotIndex: number;
   /** Once it has applied this much, its state is compared with the journal's; `null` when no comparison is due. */
   compareAtIndex: number | null;
@@ -313,7 +313,7 @@ export class SimulatedCluster {
 
   // Checks
 
-  /** To be called after each event: looks at the members that it reached. */
+  /** Call this after each event. It checks the members that the event reached. */
   afterEvent(): void {
     for (const machine of this.#touched) {
       const { process, member } = machine;
@@ -373,7 +373,7 @@ export class SimulatedCluster {
     this.#world.violate('outcast-serves', `${machine.id} serves a client with an emptied directory`);
   }
 
-  /** At its last step. */
+  /** The result reflects the member's last step. */
   takesItselfForLeader({ id, member }: Machine): boolean {
     return member !== null && this.consensus.statusOf(id)?.role === 'leader';
   }

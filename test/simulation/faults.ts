@@ -285,7 +285,7 @@ export class Faults {
     }
   }
 
-  /** For no reason: what is said over them afterwards gets through. */
+  /** The connections break without a lasting cause, so later messages get through. */
   #breakConnections(): boolean {
     const machine = this.#preferred();
     const others = this.#machines.filter((other) => other !== machine && this.#random.chance(0.7));
@@ -313,7 +313,7 @@ export class Faults {
     return true;
   }
 
-  /** As when the computer that they all run on sleeps. */
+  /** All members pause, as when the computer that they all run on sleeps. */
   #pauseAll(): boolean {
     const running = this.#machines.filter(({ process }) => process !== null && !process.isPaused);
     for (const machine of running) this.#cluster.pause(machine);

@@ -118,7 +118,7 @@ export class FoundingRun {
     this.#operated.start(host, this.#configuration());
   }
 
-  /** As docs/recovery.md says: stop all, empty all, start all. */
+  /** The steps follow docs/recovery.md: stop all members, empty their data directories, and start them. */
   async #rebuild(): Promise<void> {
     if (this.#world.violation) return;
     this.#operated.calm();

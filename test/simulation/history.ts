@@ -2,7 +2,7 @@ import type { RegistryInput, RegistryOutput } from '../linearizability/models/re
 import { HistoryRecorder, type PendingCall } from '../linearizability/recorder.ts';
 import type { CallOutcome } from './calls.ts';
 
-/** To be called with what came of a call, and with what its answer says of each operation. */
+/** This function takes the outcome of a call, and a function that finds each operation's output in the response. */
 export type EndCall = <T>(
   outcome: CallOutcome<T>,
   outputOf: (value: T, input: RegistryInput) => RegistryOutput,

@@ -115,7 +115,7 @@ export class Holders {
     }
   }
 
-  /** At the member. */
+  /** This part runs at the member. */
   async *#held(registry: ServedRegistry, service: string | null, longPoll: LongPoll): AsyncGenerator<HeldAnswer> {
     const beganMs = this.#world.nowMs;
     const answer = await this.#read(registry, service, longPoll);

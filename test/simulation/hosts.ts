@@ -37,7 +37,7 @@ export interface Host {
   hasOldCopy: boolean;
   process: SimulatedProcess | null;
   member: Member | null;
-  /** Of its current process. */
+  /** The backlog belongs to the host's current process. */
   backlog: Backlog;
   probes?: Probes;
   storageObserver?: StorageObserver;

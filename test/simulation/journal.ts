@@ -20,7 +20,7 @@ export interface KeyChange {
   readonly leaseId: number;
   /** Whether the key is listed afterwards. */
   readonly listed: boolean;
-  /** Of the registration: names the client's call, each of which registers another one. */
+  /** The version of the registration identifies the client's call, because each call registers another version. */
   readonly version: string;
 }
 

@@ -30,13 +30,13 @@ export class MembershipRun {
   readonly #faults: Disturbances;
   readonly #checks: MembershipChecks;
   readonly #electionTimeoutMs: number;
-  /** Without those that were switched off. */
+  /** The list omits the hosts that were switched off. */
   #hosts: Host[];
   readonly #unused = [...'defghijklmnopqrstuvwxyz'];
   readonly #used: Host;
   /** Machines that were lost while they were members. */
   readonly #dead: NodeId[] = [];
-  /** For each new member: the end of its log when it saw that the old one had left. */
+  /** This maps each new member to the end of its log when it saw that the old member had left. */
   readonly #replacedAtIndex = new Map<NodeId, number>();
   /** The latest that a leader had. */
   #membership: Membership | null = null;

@@ -18,18 +18,17 @@ import type { SimulatedWorld } from './world.ts';
 export interface LinkCondition {
   minDelayMs: number;
   maxDelayMs: number;
-  /** Of messages that silently disappear. */
+  /** This share of the messages silently disappears. */
   loss: number;
-  /** Of messages that take ten times as long. */
+  /** This share of the messages takes ten times as long. */
   late: number;
-  /** Of messages that arrive twice; never those whose sender counts on a connection that does not repeat. */
+  /** This share of the messages arrives twice, except those whose sender relies on at-most-once delivery. */
   duplicates: number;
-  /** Of log entries and snapshots, on each lane. Other messages wait behind them. */
+  /** Each lane carries log entries and snapshots at this rate. Other messages wait behind them. */
   bytesPerSecond: number;
 }
 
 interface Link extends LinkCondition {
-  /** Of the message that arrives last. */
   lastArrivalMs: number;
   /** When all that was sent has left the queue of each lane. */
   readonly busyUntilMs: Record<Lane, number>;
@@ -54,7 +53,10 @@ export const calmLink: Readonly<LinkCondition> = {
 
 type Listener = Pick<TransportHandler, 'exited' | 'unreachable'>;
 
-/** Of appends, from one member to another in a second: a few for each heartbeat are usual while logs are compared. */
+/**
+ * A member may refuse this many appends of a peer in a second. A few for each heartbeat are usual while logs are
+ * compared.
+ */
 const maxRefusals = 100;
 
 /** Messages that are no part of the consensus: their sender relies on the transport's at-most-once. */

@@ -8,7 +8,7 @@ import type { SimulatedWorld } from './world.ts';
 const ttl = { heartbeat_interval: 1, unhealthy_after: 4, remove_after: 600 };
 const name = 'fleet';
 
-/** Of a member that is not overloaded, for one request. */
+/** A member that is not overloaded takes this long for one request. */
 const usualServiceMs = 2;
 
 /** Requests that wait in a member before the log, as in its APIs: clients take turns, and each request has a ticket. */

@@ -125,7 +125,7 @@ export class SimulatedProcess {
   }
 }
 
-/** For what never answers, because whoever would hear it is dead. */
+/** This promise stands for a call that never returns, because its caller is dead. */
 export function never<T>(): Promise<T> {
   return new Promise(() => {});
 }

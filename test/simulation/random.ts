@@ -33,7 +33,7 @@ export class SimulatedRandom implements Random {
     return sum >>> 0;
   }
 
-  /** In `[0, 1)`. */
+  /** Returns a number in `[0, 1)`. */
   fraction(): number {
     return (this.#next() * 2 ** 21 + (this.#next() >>> 11)) / 2 ** 53;
   }

@@ -35,7 +35,7 @@ export class RegistryChecks {
   readonly #settings: RegistryCheckSettings;
   readonly #serving: ServingTime;
   readonly #proposals = new Map<string, Proposal>();
-  /** Of committed entries; `#committed[i]` is entry `i + 1`. */
+  /** `#committed[i]` is the proposal of the committed entry `i + 1`. */
   readonly #committed: Proposal[] = [];
   readonly #startedAtMs = new Map<string, number>();
   /** Leases that nobody has renewed since the last cold start. */

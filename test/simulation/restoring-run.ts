@@ -115,7 +115,7 @@ export class RestoringRun {
     host.shelf.push(host.disk.replace(new Map()));
   }
 
-  /** As docs/recovery.md says: stop all, move all data directories away, restore the backup for one member, start all. */
+  /** This follows docs/recovery.md: stop all, move all data directories away, restore one member, and start all. */
   async #beginCluster(): Promise<void> {
     this.#operated.calm();
     for (const host of this.#hosts) this.#moveAway(host);

@@ -44,7 +44,7 @@ export interface Overrides {
   readonly world?: WorldKind;
   readonly without?: readonly FaultKind[];
   readonly clients?: number;
-  /** Of the phase with faults. */
+  /** The phase with faults lasts this long. */
   readonly durationMs?: number;
   readonly duplicatesEverything?: boolean;
   /** After a crash of all members, only one member runs for this long. */
@@ -174,7 +174,7 @@ function worldsOf(seed: number): readonly WorldKind[] {
   return [...worlds, seed >= slowSnapshots.from && seed < slowSnapshots.before ? 'catch-up' : 'faults'];
 }
 
-/** For worlds that wait for seconds, which costs little then. An election timeout is one second. */
+/** Long ticks make it cheap for a world to wait for seconds. An election timeout is one second. */
 export function withLongTicks(scenario: Scenario): Scenario {
   return {
     ...scenario,

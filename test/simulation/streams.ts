@@ -102,7 +102,7 @@ export class Stream<T> {
     this.#world.after(this.#random.between(0.1, 2), () => this.#process?.run(work));
   }
 
-  /** In order, as on one connection. */
+  /** The items arrive in order, as on one connection. */
   #toClient(work: () => void): void {
     if (!this.#process?.act()) return;
     this.#lastArrivalMs = Math.max(this.#world.nowMs + this.#random.between(0.1, 2), this.#lastArrivalMs);
@@ -111,7 +111,7 @@ export class Stream<T> {
     });
   }
 
-  /** At the member: asks for the next item when there is room for it. */
+  /** This part runs at the member, and requests the next item when there is room for it. */
   #pull(): void {
     if (!this.#iterator || this.#pulling || this.#underWay >= this.#settings.window) return;
     this.#pulling = true;

@@ -21,7 +21,7 @@ export class TokensRun {
   readonly #random: SimulatedRandom;
   readonly #operated: Hosts;
   readonly #hosts: Host[];
-  /** By name, as far as it was acknowledged. */
+  /** This maps the name of each token to its state, as far as that was acknowledged. */
   readonly #fates = new Map<string, Fate>();
   #names = 0;
 

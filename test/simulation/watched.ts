@@ -38,7 +38,7 @@ export interface WatchBeginning {
 
 /** What a member can know of the past, at most. */
 export interface KnownPast {
-  /** Of the snapshot that its state began with. */
+  /** The member's state began with the snapshot at this revision. */
   readonly fromRevision: number;
   readonly historyEvents: number;
 }

@@ -189,7 +189,7 @@ export function describeDamage(lives: () => Lives): void {
   });
 }
 
-/** As when somebody copies the files of another member over those of this one, except `member.json`. */
+/** Simulates that the files of another member were copied over those of this member, except `member.json`. */
 function ofAnotherMember(contents: Contents): void {
   const member = decodeMember(file(contents, 'member.json'));
   const identity = { ...member.identity, incarnation: 'another' };

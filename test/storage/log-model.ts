@@ -43,7 +43,7 @@ export class LogModel {
     return entries[index - logStart.index - 1]?.term ?? logStart.term;
   }
 
-  /** In `[from, to]`. */
+  /** Returns a number in `[from, to]`. */
   #between(from: number, to: number): number {
     return from + this.#random(to - from + 1);
   }

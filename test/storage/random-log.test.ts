@@ -6,7 +6,7 @@ import { Lives } from './lives.ts';
 import { LogModel } from './log-model.ts';
 import { DiskWorld, type FilesWorld, SimulatedDiskWorld } from './worlds.ts';
 
-/** To compare at once: an assertion on long arrays of bytes takes many times as long. */
+/** One text compares quickly. An assertion on long arrays of bytes takes many times as long. */
 function textOf({ entries, ...rest }: RestoredState): string {
   const texts = entries.map(({ index, term, kind, data }) => `${index}/${term} ${kind} ${Buffer.from(data)}`);
   return [JSON.stringify(rest), ...texts].join('\n');
@@ -30,7 +30,7 @@ async function runSeed(seed: number, world: FilesWorld, changes: number): Promis
   }
 }
 
-/** As `runSeed`, but each life ends at any moment, also within a write. */
+/** This works like `runSeed`, but each life ends at any moment, also within a write. */
 async function runCrashes(seed: number): Promise<void> {
   const random = seededRandom(seed);
   const lives = new Lives(new SimulatedDiskWorld(`${seed}`));

@@ -11,7 +11,7 @@ export const membership: Membership = {
   joined: [],
 };
 
-/** For processes that are killed: so small that they often begin a new file of the log. */
+/** This size is so small that the processes which a test kills often begin a new file of the log. */
 export const crashSegmentBytes = 512 * 1024;
 
 export const founders: readonly Founder[] = [
@@ -28,7 +28,7 @@ export function entries(from: number, to: number, term = 1): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, i) => entry(from + i, term));
 }
 
-/** With the data as text: an assertion on a long array of bytes takes seconds. */
+/** Converts the data to text, because an assertion on a long array of bytes takes seconds. */
 export function withText(found: readonly Entry[]) {
   return found.map((each) => ({ ...each, data: Buffer.from(each.data).toString() }));
 }

@@ -10,7 +10,7 @@ import { SimulatedWorld } from '../simulation/world.ts';
 
 /** One data directory, or what stands for it, over the lives of the processes that use it. */
 export interface FilesWorld {
-  /** For one more opener. */
+  /** Each call returns the files for one more opener. */
   files(): Files;
   /** The process that has the files open ends as SIGKILL would end it, or with its machine. */
   crash(): void;
@@ -59,7 +59,6 @@ export class DiskWorld implements FilesWorld {
     return files;
   }
 
-  /** As in memory. */
   crash(): void {
     const before = this.directory;
     this.#life++;

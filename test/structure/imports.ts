@@ -5,7 +5,7 @@ const project = join(import.meta.dirname, '../..');
 
 export const read = (path: string): string => readFileSync(join(project, path), 'utf8');
 
-/** With paths from `folder`. */
+/** The paths are relative to `folder`. */
 export function filesBelow(folder: string): string[] {
   return readdirSync(join(project, folder), { recursive: true, encoding: 'utf8' })
     .filter((path) => statSync(join(project, folder, path)).isFile())

@@ -6,7 +6,7 @@ import { numbered, Recorder } from './recorder.ts';
 export interface TransportVariant {
   readonly protocolVersion?: number;
   readonly queue?: TransportLimits['queue'];
-  /** Of the cluster, where the transport uses them. */
+  /** These are the cluster secrets, if the transport uses any. */
   readonly secrets?: readonly string[] | null;
 }
 

@@ -37,7 +37,7 @@ async function startProxy(url: string, path = '') {
   });
 }
 
-/** As browsers do, for instance when they have no memory left. */
+/** Browsers also end a shared worker, for instance when they have no memory left. */
 async function endSharedWorker(page: Page, url: string): Promise<void> {
   const session = await page.context().browser()?.newBrowserCDPSession();
   const { targetInfos = [] } = (await session?.send('Target.getTargets')) ?? {};

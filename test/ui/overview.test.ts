@@ -208,7 +208,7 @@ describeInBrowser('the overview', () => {
     await page.getByRole('heading', { name: 'Next step' }).waitFor();
   });
 
-  /** As if the cluster had a problem, from now on. */
+  /** Makes all later responses report a problem of the cluster. */
   async function advise(page: Awaited<ReturnType<typeof openUi>>): Promise<void> {
     await page.route('**/v1/cluster', async (route) => {
       const response = await route.fetch();

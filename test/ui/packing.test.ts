@@ -4,7 +4,7 @@ import { Packer, Unpacker } from '../../src/ui/live/packing.ts';
 const service = (i: number, instances = 1) => ({ name: `service-${i}`, instances, tags: ['core'] });
 const many = Array.from({ length: 5_000 }, (_, i) => service(i));
 
-/** As a page receives it. */
+/** Returns the value as a page receives it. */
 function send(packer: Packer, unpacker: Unpacker, value: unknown) {
   const { packed, added } = packer.pack(value);
   for (const portion of added) unpacker.add(structuredClone(portion));

@@ -54,7 +54,7 @@ export async function startMemberWith(instances: readonly RegistrationBody[], fl
 /** Long enough for the slowest machine. */
 export const longLease = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
 
-/** For instances that are to fail. It takes a second of CPU time to advance the clock by 1,000 s. */
+/** This lease is for instances that must fail. It takes a second of CPU time to advance the clock by 1,000 s. */
 export const failingLease = { heartbeat_interval: 60, unhealthy_after: 180, remove_after: 360 };
 
 export function instancesOf(

@@ -47,7 +47,7 @@ export async function runH2load(
 export interface H2loadPart {
   readonly answered: number;
   readonly failed: number;
-  /** In the bodies of all answers. */
+  /** The bodies of all responses have this size together. */
   readonly dataBytes: number;
   readonly seconds: number;
   readonly latenciesMs: Float64Array;

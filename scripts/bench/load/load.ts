@@ -15,10 +15,10 @@ export interface LoadPlan {
 /** `#`s in texts and messages stand for the digits of the request's number. */
 export type Request = RestRequest | GrpcRequest;
 
-/** Without it, a request has no token and no TLS. */
+/** A request without these settings has no token and no TLS. */
 export interface Access {
   readonly token?: string;
-  /** In PEM, for TLS. wrk and h2load check no certificates. */
+  /** TLS uses this CA, in PEM format. wrk and h2load check no certificates. */
   readonly ca?: string;
 }
 
@@ -66,7 +66,7 @@ export interface PacedFlow {
   readonly targets: readonly string[];
   readonly request: Request;
   readonly perSecond: number;
-  /** Of all targets; calls or streams are spread over them. */
+  /** This is the total for all targets. Calls or streams are spread over the connections. */
   readonly connections: number;
   /** Streams of all connections; unary calls need none. */
   readonly streams: number;
@@ -82,7 +82,7 @@ export interface WatchPlan {
   readonly targets: readonly string[];
   readonly path: string;
   readonly call: 'stream' | 'watch';
-  /** Of each watcher, in base64. */
+  /** Each watcher has one message, in base64. */
   readonly messages: readonly string[];
   readonly connections: number;
 }
@@ -98,7 +98,7 @@ export interface PacedResult {
     /** The rates between the end of the warm-up and the last request. Only right responses count as answered. */
     readonly sentPerSecond: number;
     readonly answeredPerSecond: number;
-    /** From the time at which the request was due. */
+    /** The latency is measured from the time at which the request was due. */
     readonly latencyMs: Latency;
   }[];
   readonly watchMessages: number;

@@ -1,4 +1,4 @@
-/** As V8 writes it, the parts that are used here. */
+/** This type has only those parts of V8's format that are used here. */
 export interface CpuProfile {
   readonly nodes: readonly {
     readonly id: number;
@@ -12,7 +12,7 @@ export interface CpuProfile {
 
 export interface Share {
   readonly what: string;
-  /** Of the time in which the process did something, from 0 to 1. */
+  /** This is a share of the time in which the process was busy, from 0 to 1. */
   readonly share: number;
 }
 

@@ -47,7 +47,7 @@ export function digits(value: number): string {
 /** A small ratio keeps its decimals even if it is whole, because it is no count. */
 export const ratioDigits = (ratio: number): string => (ratio < 10 ? ratio.toFixed(2) : digits(ratio));
 
-/** For a terminal. */
+/** Formats the table for a terminal. */
 export function plainTable(cells: readonly (readonly string[])[]): string {
   const widths = (cells[0] ?? []).map((_, i) => Math.max(...cells.map((row) => row[i]?.length ?? 0)));
   return cells

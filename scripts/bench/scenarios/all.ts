@@ -15,7 +15,7 @@ import { restartScenario } from './restart.ts';
 import { syncScenario } from './sync.ts';
 import { xdsScenario } from './xds.ts';
 
-/** Without `--only`. */
+/** These scenarios run unless `--only` is given. */
 export const usualScenarios: readonly Scenario[] = [
   lookups,
   heartbeats,

@@ -18,7 +18,7 @@ interface EtcdMember {
   readonly peerUrl: string;
   readonly dataDirectory: string;
   readonly logFile: string;
-  /** For the load, with TLS. etcd serves no plaintext gRPC on such a port. */
+  /** The load uses this address with TLS. etcd serves no plaintext gRPC on such a port. */
   readonly tlsTarget: string;
   readonly client: Client;
   child: ChildProcess | null;
@@ -26,10 +26,10 @@ interface EtcdMember {
 }
 
 export interface EtcdOptions {
-  /** By default, the first one of the run. */
+  /** The default is the first binary of the run. */
   readonly binary?: EtcdBinary;
   readonly members?: number;
-  /** For clients, with the same kind of certificate as a member of this project. */
+  /** This enables TLS for clients, with the same kind of certificate as a member of this project has. */
   readonly hasTls?: boolean;
 }
 

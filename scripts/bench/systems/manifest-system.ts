@@ -31,7 +31,7 @@ export interface ManifestOptions {
   readonly members?: number;
   /** They follow the log, and get no requests. */
   readonly replicas?: number;
-  /** By default, the one that runs the benchmark. */
+  /** The default is the Node.js that runs the benchmark. */
   readonly node?: NodeBinary;
   /** `bin/chora-manifest.js` of another version. */
   readonly program?: string;

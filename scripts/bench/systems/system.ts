@@ -3,13 +3,13 @@ import type { Access } from '../load/load.ts';
 /** A cluster that is measured: real processes, each member with its own data directory. */
 export interface System {
   readonly name: SystemName;
-  /** For tables, if the name is not enough. */
+  /** Tables show this label if the name is not enough. */
   readonly label?: string | undefined;
   /** What its loads use. With TLS, it still serves plaintext to the benchmark's own questions. */
   readonly access?: Access | undefined;
   /** `host:port` of each member, for gRPC clients. */
   readonly grpcTargets: readonly string[];
-  /** For REST clients; empty when it has no REST of its own. */
+  /** REST clients use these addresses. The list is empty if the system has no REST API of its own. */
   readonly restTargets: readonly string[];
   /** Process ids of the members that run. */
   pids(): number[];

@@ -130,7 +130,7 @@ function selectorOf(by: string, wanted: string): (each: MachineAddress) => boole
   return entryOf(selectors, by.toLowerCase());
 }
 
-/** As in Consul, the network must contain the whole subnet of the address. */
+/** The network must contain the whole subnet of the address, as in Consul. */
 function isWithin({ address, prefixBits = 128 }: MachineAddress, network: string): boolean {
   if (!isNetwork(network)) throw invalid(`"${network}" is no network such as "10.0.0.0/8"`);
   return inNetworks([network])(address) && prefixBits >= Number(network.split('/')[1] ?? 0);

@@ -154,7 +154,7 @@ export class Definitions {
     return { ...check, body };
   }
 
-  /** As in Consul, a later file replaces a definition of an earlier file. In one file, a repeated id is always a mistake. */
+  /** A later file replaces a definition of an earlier file, as in Consul. An id that one file repeats is an error. */
   #noteReplacement(kind: string, id: string, earlier: Place | undefined, { file, line }: Place): void {
     if (!earlier) return;
     if (earlier.file === file) {

@@ -134,7 +134,7 @@ export class Settings {
   }
 }
 
-/** In HCL, a block is a list of objects. */
+/** HCL represents a block as a list of objects. */
 function blocksIn(name: string, { value, place }: Setting): readonly Written[] {
   const blocks = [value].flat();
   if (blocks.every(isObject)) return blocks;

@@ -17,7 +17,7 @@ export interface ContainerOptions {
   readonly engine: Engine;
   /** Whether registrator's variables count like its labels. */
   readonly readsVariables?: boolean | undefined;
-  /** Without access to the ports, a container that has no check gets traffic while it runs. */
+  /** A container that has no check gets traffic while it runs, unless the agent has this access to its ports. */
   readonly ports?: PortAccess | undefined;
 }
 

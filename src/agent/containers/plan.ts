@@ -63,7 +63,7 @@ export type ContainerPlan =
 
 const defaultInterval = '10s';
 
-/** With registrator's labels, a published range of ports would otherwise become thousands of services. */
+/** Registrator's labels would otherwise turn a published range of ports into thousands of services. */
 const maxServices = 32;
 
 export function containerName({ Name }: Pick<InspectedContainer, 'Name'>): string {

@@ -15,7 +15,7 @@ import {
   wrongLabel,
 } from './wishes.ts';
 
-/** As in registrator, a service gets only the first of these checks that it asks for. */
+/** A service gets only the first of these checks that it asks for, as in registrator. */
 const schemes = ['http', 'https', 'tcp'] as const;
 const unsupportedChecks = ['CHECK_SCRIPT', 'CHECK_CMD', 'CHECK_TTL', 'CHECK_GRPC'];
 const knownVariable = /^SERVICE_(\d+_)?(NAME|TAGS|IGNORE|CHECK_(HTTPS?|TCP|INTERVAL|TIMEOUT|TLS_SKIP_VERIFY))$/;

@@ -6,7 +6,7 @@ import { probeTickMs } from './member-pool.ts';
 /** A member may need several seconds for a write during an election. */
 const attemptMs = 10_000;
 
-/** With this limit, a heartbeat can try three members well within the 15 s after which its node is critical. */
+/** This limit lets a heartbeat try three members well within the 15 s after which its node is critical. */
 const urgentAttemptMs = 2_500;
 
 const maxResponseBytes = 16 * 1024 * 1024;

@@ -31,7 +31,7 @@ export interface HostServicesOptions {
   readonly onLeave: () => void;
   readonly token?: HostParts['token'];
   readonly findAddress?: HostParts['findAddress'];
-  /** With this option, the labelled containers of an engine are registered too. */
+  /** This option makes the agent register the labelled containers of an engine too. */
   readonly containers?: ContainerOptions | undefined;
   /** The simulator replaces the data directory and the targets of the checks. */
   readonly store?: Store;

@@ -18,7 +18,7 @@ export class Problems {
     this.#log.warn(fields, message);
   }
 
-  /** Without a message, the problem ends silently. */
+  /** The end of the problem is logged only if there is a message. */
   end(topic: string, message?: string, fields: object = {}): void {
     if (this.#open.delete(topic) && message) this.#log.info(fields, message);
   }

@@ -24,7 +24,7 @@ interface Takeover {
   readonly warnings: readonly string[];
 }
 
-/** Without a token of its own, a definition uses the default token. */
+/** A definition that has no token of its own uses the default token. */
 const overHttp = { isFromFile: false } as const;
 
 /** Consul always has a `data_dir`, so files without it are only a part of Consul's configuration. */
@@ -33,7 +33,7 @@ const lacksDataDir = ({ dataDir, files }: AgentConfig): boolean => dataDir === n
 const noDataDir =
   "The files set no data_dir, so the agent takes over no registration and no maintenance from Consul. If Consul ran on this host, add its main file, such as /etc/consul/config.json, with --config-file, or set data_dir. The takeover happens only while the agent's own data directory is empty.";
 
-/** Until the agent has saved a state of its own, this store opens with the state of Consul's agent. */
+/** This store opens with the state of Consul's agent until the host agent has saved a state of its own. */
 export class TakeoverStore extends DiskStore {
   readonly #dataDirectory: string;
   readonly #config: AgentConfig;

@@ -32,7 +32,7 @@ export function isWriteRight(right: Right | undefined): boolean {
 type AccessOptions = CredentialOptions &
   Pick<ApiOptions, 'allowedHosts' | 'anonymous' | 'tls' | 'trustedProxies' | 'whoServes'>;
 
-/** For this time after its expiry, the token of a workload still renews leases while its issuer is down. */
+/** The token of a workload still renews leases for this time after its expiry, while its issuer is down. */
 export const issuerOutageMs = 24 * 3_600_000;
 
 /** Decides who may do what, for all protocols. */

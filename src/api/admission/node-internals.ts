@@ -15,7 +15,7 @@ interface HttpSocket extends Socket {
   readonly parser?: { onIncoming: (request: { upgrade: boolean }) => number } | null;
 }
 
-/** With this result of `onIncoming`, the parser ignores the rest of its packet, as it does before a protocol upgrade. */
+/** This result of `onIncoming` makes the parser ignore the rest of its packet, as before a protocol upgrade. */
 const stopParsing = 2;
 
 /**

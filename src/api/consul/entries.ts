@@ -64,7 +64,7 @@ export function nodeKeyOf({ service, instance: { registration } }: Entry): strin
   return registration.datacenter === undefined ? name : `${name} in ${registration.datacenter}`;
 }
 
-/** To the meta of an agent's node, Consul adds the network segment, which is always empty. */
+/** Consul adds the network segment, which is always empty, to the meta of an agent's node. */
 export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>> {
   const { hosted, external } = instance.registration.compat?.consul ?? {};
   return hosted ? { 'consul-network-segment': '', ...hosted.meta } : (external?.meta ?? {});

@@ -47,7 +47,7 @@ function nodesView(datacenter: string): ListingView<string> {
   };
 }
 
-/** As in Consul, this read needs no leader, and `?wan` lists only the servers. */
+/** This read needs no leader, and `?wan` lists only the servers, as in Consul. */
 export async function listMembers(request: RestRequest, { datacenter }: CompatOptions): Promise<Buffer> {
   const { members, findings } = await request.call.run(operations.status, undefined);
   const texts = members.map(({ id, rest_address, reachable }) => {

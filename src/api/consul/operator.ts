@@ -32,7 +32,7 @@ export function raftConfigurationOf(members: readonly MemberStatus[], leader: st
   return { Servers, Index: 0 };
 }
 
-/** As in Consul, the cluster is healthy only if all of its servers are. */
+/** The cluster is healthy only if all of its servers are, as in Consul. */
 export function autopilotHealthOf({ members, leader, failures_tolerated }: ClusterStatus): AutopilotHealth {
   const Servers = members.map((member) => ({
     ...serverOf(member, leader),

@@ -69,7 +69,7 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   return Buffer.from(`{"Nodes":[${nodes.join(',')}],${rest.slice(1)}`);
 }
 
-/** As in Consul, 0 means no limit. @throws RegistryError `invalid_parameter` */
+/** The value 0 means no limit, as in Consul. @throws RegistryError `invalid_parameter` */
 function limitOf(request: RestRequest): number | undefined {
   const [text = ''] = valuesOf(request, 'limit');
   if (/^\d*$/.test(text)) return Number(text) || undefined;

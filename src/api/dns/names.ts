@@ -122,7 +122,7 @@ function hasOnlyUnderscores(labels: readonly string[]): boolean {
   return labels.every((label) => label.startsWith('_') && label !== '_tcp');
 }
 
-/** Without a host agent, the name of a node is its address, so `10.0.0.7.node.consul` resolves to 10.0.0.7. */
+/** A node without a host agent has its address as its name, so `10.0.0.7.node.consul` resolves to 10.0.0.7. */
 function nodeIn(labels: readonly string[]): Name {
   const missing = Math.max(0, 4 - labels.length);
   const address = '0.'.repeat(missing) + labels.join('.');

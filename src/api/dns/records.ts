@@ -46,7 +46,7 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
   };
 }
 
-/** As in Consul, a node has its address whatever its status is, and a TXT record for each entry of its meta. */
+/** A node has its address whatever its status is, and a TXT record for each entry of its meta, as in Consul. */
 export function nodeAnswersView(type: string): ListingView<Answers> {
   return {
     key: `dns node ${type}`,

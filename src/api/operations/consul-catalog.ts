@@ -202,7 +202,7 @@ export class ConsulCatalog {
   }
 }
 
-/** As in Consul, a request replaces the address and all meta, but only adds checks. */
+/** A request replaces the address and all meta, but only adds checks, as in Consul. */
 function nodeAfter({ node, keepsNode, service }: CatalogRegistration, before: ExternalNode | undefined): ExternalNode {
   const kept = keepsNode && before ? before : { ...node, address: node.address || (service?.address ?? '') };
   return withChecks({ ...kept, checks: before?.checks ?? [] }, node.checks);

@@ -45,7 +45,7 @@ const apiVersion3 = 2;
 /** The tag of `ClusterLoadAssignment.endpoints`: the field number 2, and the wire type of a nested message. */
 const tagOfGroups = (2 << 3) | 2;
 
-/** Without this setting, clients fail every call beyond 1,024 at a time. */
+/** Clients would fail every call beyond 1,024 at a time without this setting. */
 const unlimitedCalls = { thresholds: [{ max_requests: { value: 2 ** 31 - 1 } }] };
 
 const durationOf = (ms: number) => ({ seconds: Math.floor(ms / 1_000), nanos: (ms % 1_000) * 1_000_000 });

@@ -17,7 +17,7 @@ import { type Patience, takeTurn } from './turn.ts';
 /** Clients get this long to notice the drain before the command runs. */
 export const noticeMs = 5_000;
 
-/** Without `--wait`, the target has this long to be up again. */
+/** The target has this long to be up again, unless `--wait` is given. */
 export const defaultReturnMs = 600_000;
 
 /** Heartbeats are no events of a watch, so the command reads the target this often. */

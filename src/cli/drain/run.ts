@@ -86,7 +86,7 @@ export class Run {
     }
   }
 
-  /** With `cancel`, a drain stays that this run has only taken over. */
+  /** The step `cancel` keeps a drain that this run has only taken over. */
   async end<Result>(write: Write<Result>, step?: 'cancel'): Promise<Result> {
     const result = await this.#send(write, false, { step });
     if (step === 'cancel') this.#cancellations++;

@@ -15,7 +15,7 @@ import { OutlierDetector, RecentResponses } from './outlier-detector.ts';
 /** An instance that has this many more calls in flight than another instance is skipped, because it may hang. */
 const maxInFlightLead = 2;
 
-/** In a larger service, a substitute is chosen among this many random instances, so that a call takes constant time. */
+/** A substitute is chosen among at most this many random instances, so that a call takes constant time. */
 const sampleSize = 16;
 
 /** A balancer remembers at least half of this many MCP sessions, and forgets those that were not used for longest. */

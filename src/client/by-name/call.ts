@@ -27,7 +27,7 @@ export interface RequestFacts {
   /** The path and the query of the URL. */
   readonly resource: string;
   readonly hasIdempotencyKey: boolean;
-  /** For a body that can be read only once, this returns whether the reading has begun. */
+  /** This function exists for a body that can be read only once, and returns whether the reading has begun. */
   readonly isBodyUsed?: (() => boolean) | undefined;
   /** The value of the header `Mcp-Session-Id`. */
   readonly session: string | null;

@@ -56,7 +56,7 @@ export async function callService(balancer: Balancer, hop: Hop, send: Send, limi
   }
 }
 
-/** In a browser, the header would cause a preflight request. */
+/** The header would cause a preflight request in a browser. */
 function markFor({ mark }: Target): string | undefined {
   return isBrowser ? undefined : mark;
 }

@@ -105,7 +105,7 @@ export class Reporter implements AttemptListener {
   /** The counted services that were called since the last report, or whose report is repeated. A timer runs only while there is one. */
   readonly #due = new Map<Balancer, Tallies>();
   #quietUntilMs = Number.NEGATIVE_INFINITY;
-  /** Until then, reports have only the kinds of failure that 0.5.0 knows. */
+  /** Reports before this time have only the kinds of failure that 0.5.0 knows. */
   #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(settings: ReporterSettings) {

@@ -11,7 +11,7 @@ import { isIn, isUsed, ownFilterOf, widened } from './own-environment.ts';
 
 export interface Lookup {
   readonly filter: InstanceFilter;
-  /** Without an environment, the lookup returns all instances that match the filter. */
+  /** A lookup without an environment returns all instances that match the filter. */
   readonly environment: Environment | undefined;
   readonly options: ReadOptions | undefined;
 }

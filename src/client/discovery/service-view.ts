@@ -17,7 +17,7 @@ import { ReportedRecords } from './reported-records.ts';
 import { Rotation } from './rotation.ts';
 import { type KeptTimes, ViewContents } from './view-contents.ts';
 
-/** By default, a view serves for this long while no member can be reached. */
+/** A view serves for this long by default while no member can be reached. */
 const outageKeepMs = 24 * 3_600_000;
 
 /**

@@ -173,7 +173,7 @@ export function read(
 
 const needsLogin = { code: 'unauthorized', reason: 'it needs a login' } as const;
 
-/** With these statuses, the address is probably right, but a proxy does not forward the request. */
+/** These statuses mean that the address is probably right, but that a proxy does not forward the request. */
 const refusals = new Map<number, { readonly code: ErrorCode; readonly reason: string }>([
   [401, needsLogin],
   [403, { code: 'forbidden', reason: 'its rules do not allow it' }],

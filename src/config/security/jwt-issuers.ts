@@ -22,7 +22,7 @@ export function isSafeUrl(text: string): boolean {
 
 export const isUrl = (text: string): boolean => /^https?:\/\//i.test(text);
 
-/** Without a separator after the placeholder, `app/{name}` would give the caller `web` the keys of `web-admin` too. */
+/** A separator must follow the placeholder: `app/{name}` would give the caller `web` the keys of `web-admin` too. */
 const keyPrefixes = z
   .array(
     keyPrefix.refine(

@@ -2,7 +2,7 @@ import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { freeBytesIn } from '../../storage/free-space.ts';
 
-/** With less free space than this, nothing is written: after a failed write, LevelDB can refuse all later ones. */
+/** Nothing is written with less free space than this: after a failed write, LevelDB can refuse all later writes. */
 export const leastFreeBytes = 32 * 1024 ** 2;
 
 export interface ArchiveLimits {

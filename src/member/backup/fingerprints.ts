@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 
-/** With these values, a restore recognises the secrets of the old cluster, although a backup contains no secret. */
+/** These values let a restore recognise the secrets of the old cluster, although a backup contains no secret. */
 export interface Fingerprints {
   readonly clusterSecrets: readonly string[];
   /** Each value depends on a cluster secret, too. Otherwise, a reader of the backup could test guesses of a short token. */

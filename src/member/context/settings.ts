@@ -85,7 +85,7 @@ export interface MemberSettings {
   readonly leaderWaitMs: number;
   /** A member that starts without a leader serves stale reads from data up to this age; never if it is 0 or absent. */
   readonly maxDiskAgeMs?: number | undefined;
-  /** At most this many writes wait for their log entries. Further writes are rejected at once. */
+  /** This many writes may wait for their log entries. Further writes are rejected at once. */
   readonly maxPendingWrites: number;
 
   /** Heap that this process may use. Buffers and the default of `maxStateBytes` are shares of it. */

@@ -27,7 +27,7 @@ const bytesPerHeartbeat = 64;
 interface Renewer extends Caller<readonly (RenewedLease | null)[]> {
   readonly leaseIds: readonly number[];
   readonly sender: string | undefined;
-  /** Until this time, the wait of these heartbeats does not slow the lease clock. */
+  /** The wait of these heartbeats does not slow the lease clock before this time. */
   readonly harmlessUntilMs: number;
   /** Tells the backlog that these heartbeats no longer wait. */
   leave(): void;

@@ -6,7 +6,7 @@ export const periodMs = 100;
 /** A member that has been quiet begins this many commands without any wait. */
 export const burstCommands = 10;
 
-/** With this many leases, the cost of the command itself no longer matters. */
+/** The cost of the command itself no longer matters if it has this many leases. */
 export const manyLeases = 512;
 
 /**

@@ -6,7 +6,7 @@ import type { Caller, Position } from './call-types.ts';
 import { isUpToDate } from './replicated-log.ts';
 
 interface Reader extends Caller<void> {
-  /** Until this time, the read waits even if there is no leader or this member is not up to date. */
+  /** The read waits until this time even if there is no leader or this member is not up to date. */
   readonly patientUntilMs: number;
   readonly deadlineMs: number;
 }

@@ -18,7 +18,7 @@ const leastGrowth = 10_000;
 /** When registrations pause, this share of that growth is enough. Removed instances then count too. */
 const shareInPause = 1 / 10;
 
-/** At a start, this many heartbeats take about as long as one other entry. */
+/** This many heartbeats take about as long as one other entry when a member starts. */
 const heartbeatsPerEntry = 20;
 
 /** A snapshot that is postponed for a follower waits until the log has grown by this many times the usual amount. */

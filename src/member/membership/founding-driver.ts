@@ -156,7 +156,7 @@ export class FoundingDriver {
     return [...this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation), ...this.#move];
   }
 
-  /** Until a move is committed, a peer that restarts at another address itself would not find this member. */
+  /** A peer that restarts at another address itself would not find this member until the move is committed. */
   get #move(): readonly Finding[] {
     const { raft, settings } = this.#context;
     const { nodeId, peerAddress } = settings;

@@ -23,7 +23,7 @@ import type { Readiness } from './readiness.ts';
  */
 const maxLookups = 4;
 
-/** At most this many failed heartbeats of a batch are looked up in one turn of the event loop. */
+/** One turn of the event loop looks up at most this many failed heartbeats of a batch. */
 const lookupsPerTurn = 256;
 
 /** One heartbeat of a batch. */

@@ -1,7 +1,7 @@
 /** What a member knows about the public keys of one issuer of JWTs. */
 export interface IssuerState {
   readonly issuer: string;
-  /** Without keys, the member can accept no JWT of this issuer. */
+  /** The member can accept a JWT of this issuer only if it has the issuer's keys. */
   readonly hasKeys: boolean;
   /** Whether the issuer has been unreachable since the member last received its keys. */
   readonly isDown: boolean;

@@ -44,7 +44,7 @@ export interface StoredRun {
 /** A run should renew itself this often. */
 export const runRenewalMs = 5_000;
 
-/** Without a renewal for this time, a run counts as dead, and another run can take over its drain. */
+/** A run that is not renewed for this time counts as dead, and another run can take over its drain. */
 export const runLifeMs = 30_000;
 
 /** An instance that has failed for less than this time may well recover, so its restart is no repair yet. */

@@ -6,10 +6,10 @@ import type { RefusedService } from './refused-services.ts';
 
 export const hostedPath = '/v1/agent/hosted';
 
-/** With this parameter, a host agent names its node in other requests to Consul's API. */
+/** A host agent specifies its node with this parameter in other requests to Consul's API. */
 export const hostedParameter = 'hosted';
 
-/** With this parameter, a host agent sends the id of its `NodeClaim` when it asks for a session. */
+/** A host agent sends the id of its `NodeClaim` in this parameter when it asks for a session. */
 export const claimParameter = 'hosted-claim';
 
 /** The limit for the checks of one service together with the checks of its node. */
@@ -57,7 +57,7 @@ export interface NodeClaim {
 
 export interface HostedInstance {
   readonly node: HostNode;
-  /** Without a claim, only their addresses tell agents apart. */
+  /** Agents without a claim can be distinguished only by their addresses. */
   readonly claim?: NodeClaim | undefined;
   /** The body of `agent/service/register` without checks, or `null` for the node's own instance. */
   readonly service: Readonly<Record<string, unknown>> | null;

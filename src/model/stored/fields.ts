@@ -158,10 +158,10 @@ export const levelOfCheckField: Readonly<Record<keyof Check, number>> = {
   success_before_passing: 9,
 };
 
-/** From this feature level on, the timeout of a probe can be longer than its interval. */
+/** This feature level lets the timeout of a probe be longer than its interval. */
 export const longTimeoutLevel = 9;
 
-/** From this feature level on, a host agent can register instances. Only those have checks of the type `reported`. */
+/** This feature level lets a host agent register instances. Only those instances have checks of the type `reported`. */
 const hostedLevel = 10;
 
 function namesWhere<Name extends FieldName>(matches: (field: Field, name: FieldName) => unknown): readonly Name[] {
@@ -238,7 +238,7 @@ export function copySetFields<T>(from: T, names: readonly (keyof T)[], to: objec
   return to;
 }
 
-/** From this level on, the registry stores external nodes, and the definitions of the catalog's checks. */
+/** This level makes the registry store external nodes, and the definitions of the catalog's checks. */
 export const externalNodesLevel = 11;
 
 /** Returns the lowest feature level at which a cluster can store the registration. */

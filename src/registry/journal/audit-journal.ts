@@ -8,7 +8,7 @@ export const auditLimits = {
   maxAgeMs: 400 * 86_400_000,
 } as const satisfies JournalLimits;
 
-/** From this feature level on, the audit has revoked locks and deleted folders of keys. */
+/** This feature level adds revoked locks and deleted folders of keys to the audit. */
 export const clientAuditLevel = 10;
 
 /** An entry stands for the equal reads, refusals or deletions that one member served within this time after the first. */

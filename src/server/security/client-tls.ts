@@ -16,7 +16,7 @@ import { expiryLog } from './certificate-expiry.ts';
 /** A new connection causes the certificate files to be read again, at most this often. */
 const filesEveryMs = 1_000;
 
-/** Without new connections, a question for the chain causes the files to be read again, at most this often. */
+/** A request for the chain reloads the files at most this often while no new connections arrive. */
 const idleEveryMs = 5_000;
 
 /** A member reissues its certificate long before it expires, because the addresses of the machine can change. */

@@ -39,7 +39,7 @@ export class ConsulReads {
     return (await this.#read('/v1/catalog/datacenters', {}, z.tuple([z.string()], z.string()))).value[0];
   }
 
-  /** With `consistent`, the leader confirms that it still leads, so this read fails while Consul has no quorum. */
+  /** `consistent` makes the leader confirm that it still leads, so this read fails while Consul has no quorum. */
   async serviceNames(): Promise<readonly string[]> {
     return Object.keys((await this.#read('/v1/catalog/services', { consistent: '' }, serviceTags)).value);
   }

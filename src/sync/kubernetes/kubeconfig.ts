@@ -32,7 +32,7 @@ export interface PluginSettings {
 export interface ClusterAccess {
   /** The URL of the API server has no slash at its end. It can have a path. */
   readonly server: string;
-  /** Without a CA, the root certificates of Node.js are trusted. */
+  /** The root certificates of Node.js are trusted if no CA is given. */
   readonly ca?: string | undefined;
   /** The server's certificate must have this name instead of the host of `server`. */
   readonly serverName?: string | undefined;

@@ -11,7 +11,7 @@ export interface KubernetesSettings extends Pick<ExporterOptions, 'source' | 're
   readonly identity: string | undefined;
   /** An empty list stands for all namespaces. */
   readonly exportFrom: readonly string[];
-  /** Without these settings, the sync only exports. */
+  /** The sync only exports if these settings are absent. */
   readonly imports?: Pick<ImporterOptions, 'api' | 'view' | 'namespaces'> | undefined;
 }
 

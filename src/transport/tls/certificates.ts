@@ -52,7 +52,7 @@ interface CertificateRequest {
    * The host names and IP addresses of a server. If they are set, the certificate is for servers only, and it expires.
    */
   readonly hosts?: readonly string[];
-  /** With this signer, the same request always gives the same bytes. This is only for the one certificate of a CA's key. */
+  /** This signer always gives the same bytes for the same request. It is only for the one certificate of a CA's key. */
   readonly signReproducibly?: Signer | undefined;
 }
 

@@ -1,6 +1,6 @@
 import { Fragment } from 'preact';
 
-/** On a phone, a name in a headline may wrap if it is longer than this. */
+/** A name in a headline may wrap on a phone if it is longer than this. */
 const maxShortName = 16;
 
 /**

@@ -1,7 +1,7 @@
 import { failingCallsOf, type Verdict } from '../../model/verdict.ts';
 import { failingCount } from './shown-verdict.ts';
 
-/** From this time until the next step, so many instances served. */
+/** A step records how many instances served from its time until the next step. */
 export interface ServingStep {
   readonly atMs: number;
   readonly serving: number;

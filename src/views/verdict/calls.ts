@@ -80,9 +80,9 @@ export function* weighingCalls(catalog: ReadonlyCatalog, { witnesses, nowMs }: C
 /** @param callers the testimonies of each caller */
 function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], nowMs: number): Sliced<Findings> {
   const keyOf = ({ testimony, environment }: Heard) => `${testimony.name}/${environment ?? ''}`;
-  /** For each service in each environment, the addresses of the callers that do not reach it. */
+  /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
-  /** For each instance, the callers with an alarm minus those whose calls all work. */
+  /** This maps each instance to the number of callers with an alarm, minus those whose calls all work. */
   const votes = new Map<string, number>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;

@@ -10,7 +10,7 @@ import { type Entry, isAlarming, isGone, patienceMs, type Roster, type Vacancy }
 import type { Sighting } from '../../roster/sightings.ts';
 import type { Tally } from './tally.ts';
 
-/** In all lists, the oldest item comes first. */
+/** The oldest item comes first in all lists. */
 export interface Shortage {
   readonly usual: number;
   readonly vacancies: readonly Vacancy[];

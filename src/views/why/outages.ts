@@ -31,7 +31,7 @@ export interface Outage {
 }
 
 export interface Question {
-  /** Without a time, the question is about the current or latest outage. */
+  /** A question without a time is about the current or latest outage. */
   readonly atMs: number | undefined;
   readonly nowMs: number;
   readonly environment: Environment | undefined;

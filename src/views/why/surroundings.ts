@@ -86,7 +86,7 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   return { affected: [...affected.values()], silence, failures, dependents, together, region };
 }
 
-/** In a large fleet, something fails in every minute. So the window shrinks until chance fills it once in twenty times. */
+/** A large fleet has a failure in every minute. So the window shrinks until chance fills it once in twenty times. */
 function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonly Loss[]> {
   const failedMs = latestMsOf(loss);
   const earlier = failures.map((each) => failedMs - latestMsOf(each)).filter((ms) => ms > togetherMs && ms <= spreadMs);

@@ -29,7 +29,7 @@ const batchOf = (length: number) =>
 
 const batch = batchOf(5_000);
 
-/** As a registry that knows none of the leases, it refuses heartbeats beyond the limits. */
+/** The fake refuses heartbeats beyond the limits, like a registry that knows none of the leases. */
 const renewWhen = (fake: FakeRegistry, ready: Promise<void>) =>
   vi.spyOn(fake, 'heartbeats').mockImplementation(async (_, { overLimit }: ServedOptions = {}) => {
     if (overLimit) throw overLimit;

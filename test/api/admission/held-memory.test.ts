@@ -20,7 +20,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-/** With a list that does not fit into the buffers of a connection. */
+/** The server's list does not fit into the buffers of a connection. */
 async function grpcWithLongList(settings: TestServerSettings) {
   const server = await startGrpc(settings);
   closers.push(() => server.close());

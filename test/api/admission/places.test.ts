@@ -30,7 +30,7 @@ const calls = {
 type Name = keyof typeof calls;
 
 interface Sent {
-  /** As in HTTP. */
+  /** The status is given as an HTTP status code. */
   readonly status: Promise<number>;
   leave(): void;
 }
@@ -91,7 +91,7 @@ async function start(protocol: string, settings: TestServerSettings = {}) {
       ? overGrpc(session, name, missingBytes, headers)
       : overRest(Number(new URL('url' in server ? server.url : '').port), name, missingBytes);
   const expectInUse = (...parts: string[]) => expect.poll(() => inUse(budget), { timeout: 10_000 }).toEqual(parts);
-  /** Until the metrics have a call whose client left. */
+  /** Waits until the metrics have a call whose client left. */
   const untilGone = () =>
     expect.poll(() => server.metrics.render(), { timeout: 10_000 }).toMatch(/status="499"|code="1"/);
   return { budget, fake, session, send, expectInUse, untilGone };

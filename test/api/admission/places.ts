@@ -12,7 +12,10 @@ export function smallBudget(): Budget {
   return new Budget({ heartbeat: size, monitoring: size, request: size, watch: size, responseBytes });
 }
 
-/** To be called after the server has started, so that its own timers stay real. @returns lets all held memory be overdue */
+/**
+ * Call this after the server has started, so that its own timers stay real.
+ * @returns a function that makes all held memory overdue
+ */
 export function stopClockOfHeldMemory(): () => void {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());

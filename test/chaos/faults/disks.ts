@@ -49,7 +49,7 @@ async function readOnlyDisk(scene: Scene): Promise<ActiveFault> {
   };
 }
 
-/** As when the kernel turns a file system read-only under a running member: every write fails from now on. */
+/** Every later write fails, as when the kernel turns a file system read-only under a running member. */
 async function failingDisk(scene: Scene): Promise<ActiveFault> {
   const { cluster, random } = scene;
   const member = random.chance(0.5) ? await cluster.processes.leader() : random.pick(cluster.all);

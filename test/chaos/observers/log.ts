@@ -54,7 +54,7 @@ export class Log {
   readonly last: number;
   readonly changes: readonly Change[];
   readonly #before: readonly Change[];
-  /** For each change, the tags that the instance had before it. */
+  /** This list has the tags that the instance had before each change. */
   readonly #tagsBefore: readonly (readonly string[])[];
 
   /**

@@ -14,7 +14,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** As if a cluster had run here. */
+/** Prepares the directory as if a cluster had run in it. */
 async function runBefore(memberCount: number): Promise<readonly PlannedMember[]> {
   const plan = planCluster(memberCount, 8500, directory);
   await prepareData(directory, plan, false);

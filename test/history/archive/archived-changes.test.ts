@@ -111,7 +111,7 @@ test.each(['missing', 'damaged'])('a search finds everything if a row of the ind
   expect(await revisions({ services: ['web'] })).toEqual(downTo(52, 400, 2));
 });
 
-/** As in a quiet registry: each change is stored alone. */
+/** Each change is stored alone, as in a quiet registry. */
 async function storeSingly(count: number): Promise<void> {
   await archive.store();
   for (let i = 0; i < count; i++) {

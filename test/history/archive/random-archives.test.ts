@@ -75,7 +75,7 @@ class World {
     this.#installSnapshot();
   }
 
-  /** Of a page or a row of the index. */
+  /** Deletes or overwrites a random page or row of the index. */
   async damage(): Promise<void> {
     const keys = await this.#database.keys().all();
     const key = keys[this.#random.integer(keys.length)];

@@ -25,7 +25,7 @@ const record = z.strictObject({
   version,
   leaseId,
   status: status.optional(),
-  /** Of the record's own last change. */
+  /** This is the revision of the record's own last change. */
   revision: revision.optional(),
 });
 

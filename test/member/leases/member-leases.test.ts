@@ -27,7 +27,7 @@ async function elected(): Promise<string> {
   return cluster.leading ?? '';
 }
 
-/** As a linearizable read on `id` shows it. */
+/** Returns the status that a linearizable read on the member `id` shows. */
 async function statusAt(id: string): Promise<string> {
   const { value } = await clock.during(cluster.member(id).registry.list({}), 'a read');
   return value.instances[0]?.status ?? 'gone';

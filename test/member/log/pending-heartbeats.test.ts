@@ -16,7 +16,7 @@ beforeEach(() => {
 
 const renew = (leaseIds: readonly number[], client = '') => world.calls.renew(leaseIds, client);
 
-/** Of each command that was sent. */
+/** Returns the lease ids of each command that was sent. */
 function sentLeases(): (readonly number[])[] {
   const sent = world.sent.flatMap(({ message }) => message.commands);
   return sent.map(({ requestId, command }) => (decodeClientCommand(requestId, command) as HeartbeatsCommand).leaseIds);

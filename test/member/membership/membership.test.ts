@@ -13,7 +13,7 @@ afterEach(() => cluster.stop());
 
 const registration = (name: string) => ({ name, id: 'one', version: '1.0.0', interfaces: { CLI: 'x' } });
 
-/** Until the leader has missed the stopped member. */
+/** Waits until the leader considers the stopped member inactive. */
 async function isMissed(stopped: string): Promise<void> {
   const leader = cluster.member(await cluster.leader());
   const missed = () => leader.status().progress.some((p) => p.id === stopped && !p.recentlyActive);
@@ -35,7 +35,7 @@ async function join(id: string, peers?: readonly string[]): Promise<void> {
   await votersAre((voters) => voters.includes(id), id);
 }
 
-/** As this member knows them, when no change is under way. */
+/** Waits until this member sees no change under way, and its voters satisfy `holds`. */
 async function votersAre(holds: (voters: Membership['voters']) => boolean, id: string): Promise<void> {
   const are = () => {
     const { voters, votersOutgoing } = cluster.member(id).status().membership;

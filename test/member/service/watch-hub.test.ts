@@ -16,7 +16,7 @@ function hubAt(start: number, { queuedEvents = 1_000, historyEvents = 50_000 } =
   return new WatchHub(new History({ revision, wallMs: 0 }, scheduler, { historyEvents }), scheduler, queuedEvents);
 }
 
-/** As when a snapshot replaces the state. */
+/** Skips to a revision, as when a snapshot replaces the state. */
 function jumpTo(hub: WatchHub, next: number): void {
   revision = next;
   hub.history.reset({ revision, wallMs: 0 });

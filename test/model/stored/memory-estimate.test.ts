@@ -52,7 +52,7 @@ test('a registration takes as much from the log as before it is written there', 
 
 const ofLength = (count: number, first: number) => Array.from({ length: count }, (_, i) => (first + i).toString(36));
 
-/** Of a state with 10 MB of these registrations. */
+/** Measures a state with 10 MB of these registrations. */
 function heapPerEstimate(registrationOf: (i: number) => Registration): number {
   const before = heapUsed();
   const state = new RegistryState();

@@ -51,7 +51,7 @@ const layers = [
   pythonClientMutations,
 ];
 
-/** By problem; those without a number last. */
+/** The bugs are sorted by problem, and those without a number come last. */
 export const allMutations: readonly Mutation[] = layers
   .flat()
   .sort((left, right) => (left.problem ?? Number.POSITIVE_INFINITY) - (right.problem ?? Number.POSITIVE_INFINITY) || 0);

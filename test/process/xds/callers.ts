@@ -11,7 +11,7 @@ const directory = fileURLToPath(new URL('.', import.meta.url));
 export interface Caller {
   /** The number of calls that very probably reaches each of a few equal servers. */
   readonly sampleSize: number;
-  /** For each call, returns the id of the server that responded, or a text that begins with `failed`. */
+  /** Returns for each call the id of the server that responded, or a text that begins with `failed`. */
   call(name: string, count: number): Promise<string[]>;
   close(): Promise<void>;
 }

@@ -55,7 +55,7 @@ const transferTicks = 20;
  */
 export class Cluster {
   readonly members = new Map<NodeId, SimulatedMember>();
-  /** In the order of sending. */
+  /** The packets are in the order in which they were sent. */
   inFlight: Packet[] = [];
   /** Election timeouts that members draw, beyond `electionTicks`; 5 where none is set. */
   readonly extraElectionTicks = new Map<NodeId, number>();

@@ -56,7 +56,7 @@ export function membership(parts: Partial<Membership>): Membership {
 export interface RestoredOptions {
   readonly voters?: readonly NodeId[];
   readonly membership?: Membership;
-  /** At least the last entry's term; that by default. */
+  /** The term of the last entry is both the minimum and the default. */
   readonly term?: number;
   readonly votedFor?: NodeId | null;
   readonly commitIndex?: number;

@@ -21,7 +21,7 @@ export class InvariantChecker implements ClusterObserver {
   readonly #votes = new Map<string, NodeId>();
   /** The highest index known to be committed anywhere when a read was asked. */
   readonly #readsAsked = new Map<string, number>();
-  /** In force at any member, before the latest step or after it. */
+  /** These memberships were in force at some member, before the latest step or after it. */
   #memberships: readonly Membership[] = [];
   committedIndex = 0;
   membershipChanges = 0;

@@ -257,7 +257,7 @@ describe.each([
   });
 });
 
-/** Of 60 instances. */
+/** The catalog of this check has 60 instances. */
 function expectSameInPauses(services: number, limit: number, offset: number, name: string | undefined): void {
   const world = smallCatalog(4);
   for (let i = 0; i < 60; i++) world.add(listed(`svc-${10 + (i % services)}`, `i${i}`, i + 1));
@@ -504,7 +504,7 @@ describe('a catalog in which values are few again', () => {
     { version: '^1' },
   ];
 
-  /** Of the 105 instances, 5 are `unknown` and of the fleet; 100 were. */
+  /** The catalog has 105 instances. The number that are `unknown` and of the fleet has fallen from 100 to 5. */
   function fewAgain(): Catalog {
     const world = smallCatalog(4);
     for (let i = 0; i < 200; i++) {

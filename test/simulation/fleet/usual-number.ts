@@ -11,9 +11,9 @@ export class UsualNumber {
   readonly #first: number;
   #lookMs = 0;
   #servesSinceMs = Infinity;
-  /** For each number that serves for certain, the latest time at which it is usual. */
+  /** This maps each number that serves for certain to the latest time at which it is usual. */
   #latestMs: number[] = [];
-  /** For each number that may seem to serve, the earliest time at which it is usual. */
+  /** This maps each number that may seem to serve to the earliest time at which it is usual. */
   #earliestMs: number[] = [];
 
   /** @param first the number of instances with which the day begins */

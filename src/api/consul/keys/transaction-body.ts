@@ -99,7 +99,7 @@ function fieldsOfStep(step: unknown, place: string): StepFields {
   );
 }
 
-/** As in Consul, the names of fields ignore case, `null` counts as absent, and an unknown field is an error. */
+/** The names of fields ignore case, `null` counts as absent, and an unknown field is an error, as in Consul. */
 function fieldsOf<Name extends string>(
   object: unknown,
   names: readonly Name[],

@@ -98,7 +98,7 @@ export class ChildCommand {
     }
   }
 
-  /** From now on, this signal is not forwarded, and does not cancel the start of the command. */
+  /** The given signal is no longer forwarded, and no longer cancels the start of the command. */
   ignore(name: (typeof forwarded)[number]): void {
     this.#ignored.add(name);
   }

@@ -9,7 +9,7 @@ import { MemberChoice, type MemberChoiceOptions } from './member-choice.ts';
 
 export interface XdsPortOptions extends Omit<MemberChoiceOptions, 'logger'> {
   readonly host: string;
-  /** With port 0, the system chooses a free port. */
+  /** Port 0 makes the system choose a free port. */
   readonly port: number;
 }
 

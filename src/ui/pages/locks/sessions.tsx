@@ -29,7 +29,7 @@ interface Session {
 
 interface SessionsProps {
   readonly identity: IdentityRecord;
-  /** With an id, only that session is shown. */
+  /** An id limits the list to that session. */
   readonly id: string | undefined;
 }
 

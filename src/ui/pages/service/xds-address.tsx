@@ -13,7 +13,7 @@ const reasons: Readonly<Record<XdsObstacle, string>> = {
   no_interface: 'without a gRPC interface',
 };
 
-/** For each reason, the page links to at most this many instances. */
+/** The page links to at most this many instances for each reason. */
 const shownIds = 3;
 
 interface XdsAddressProps {

@@ -9,7 +9,7 @@ import { deaths } from '../truth.ts';
 export class DeadLeave {
   readonly #fleet: Fleet;
   readonly #caller: Caller;
-  /** For each dead address that has left the caller's choice, the time of its death. */
+  /** This maps each dead address that has left the caller's choice to the time of its death. */
   readonly #left = new Map<string, number>();
 
   constructor(fleet: Fleet, caller: Caller) {
