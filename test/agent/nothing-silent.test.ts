@@ -41,7 +41,7 @@ test.each([
   ['entry "tags"', withMeta({ tags: 'a,b' }), 0],
   ['entry "g"', withMeta(long), 0],
   ['dependency "pg redis"', withMeta({ dependencies: 'My_Shop, pg redis' }), 0],
-])('the dry run says: %s', async (text, file, code) => {
+])('the dry run reports: %s', async (text, file, code) => {
   const files = directoryWith({ 'a.json': { node_name: 'db-1', advertise_addr: '127.0.0.1', ...file } });
   const result = await run(['agent', '--config-dir', files, '--data-dir', directoryWith({}), '--dry-run']);
   expect(result).toMatchObject({ code, out: expect.stringContaining(text) });

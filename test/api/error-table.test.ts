@@ -4,7 +4,7 @@ import { statusOf } from '../../src/api/error-table.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { sourceError } from '../../src/model/sources/source-errors.ts';
 
-test('gRPC tells a missing object from a method that the process does not serve', () => {
+test('gRPC distinguishes a missing object from a method that the process does not serve', () => {
   const missing = sourceError('us', { type: 'source-refused', cause: 'missing' });
   expect(statusOf(missing)).toEqual({ http: 404, grpc: status.NOT_FOUND });
   const unserved = new RegistryError('not_found', 'A gateway cannot do this.');

@@ -111,7 +111,7 @@ describe('the metrics', () => {
     expect(shown('manifest_forwarded_commands_total')).toBe(7);
   });
 
-  test('are told without the services when no member can say how many there are', async () => {
+  test('omit the services when no member can count them', async () => {
     const metrics = new PrometheusMetrics();
     let waitsMs: number | undefined;
     metrics.watchServices({

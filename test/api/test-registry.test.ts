@@ -81,7 +81,7 @@ test('a member names the clients that watch a service, over REST and gRPC', asyn
   await watch.return();
 });
 
-test('the test registry tells a caller who it is, as a member does', async () => {
+test('the test registry returns the identity of a caller, as a member does', async () => {
   await using registry = await startTestRegistry();
   expect((await fetch(`${registry.url}/v1/whoami`)).status).toBe(200);
 });

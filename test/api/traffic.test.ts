@@ -249,7 +249,7 @@ test.each(states)("Consul's API shows the status of the table for an instance th
   expect(worst).toBe(traffic[state].consul);
 });
 
-test("Consul's API says that the result of a presumed instance is old", async () => {
+test("Consul's API reports that the result of a presumed instance is old", async () => {
   const [check] = await get('/v1/health/checks/svcpresumedpresumed');
   expect(check.Output).toContain('from before the restart');
 });

@@ -44,7 +44,7 @@ test('samples of the Prometheus format are found by their whole name, with label
   expect(samplesOf(text, 'up')).toEqual([{ name: 'up', labels: {}, value: 1_000 }]);
 });
 
-test('CPU time and memory of a process are those that it says of itself', () => {
+test('CPU time and memory of a process are those that it reports for itself', () => {
   // Long enough that hundredths of a second show.
   const untilMs = performance.now() + 300;
   while (performance.now() < untilMs) Math.sqrt(performance.now());

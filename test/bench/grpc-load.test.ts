@@ -124,7 +124,7 @@ describe('the own generator', () => {
     expect(new Set(asked).size).toBe(50);
   });
 
-  test('says so when the server goes away', async () => {
+  test('reports an error when the server goes away', async () => {
     const load = runGrpcLoad(planOf(requestOf('key-####'), { requests: 1_000_000 }));
     const failed = expect(load).rejects.toThrow(/closed the connection|ended the connection|ECONNRESET|EPIPE/);
     await expect.poll(() => asked.length).toBeGreaterThan(100);
@@ -132,7 +132,7 @@ describe('the own generator', () => {
     await failed;
   });
 
-  test('is told by a whole client what a right answer looks like, and what cannot be measured', async () => {
+  test('uses a full client to learn the size of a correct response, and rejects a request that fails', async () => {
     const { answerBytes } = await probed(target, requestOf('key-####'), { less: 1, more: 2 });
     expect(answerBytes).toEqual({ least: 7, most: 10 });
     failEvery = 1;
@@ -140,7 +140,7 @@ describe('the own generator', () => {
   });
 });
 
-test('the paced generator sends what is due, counts each kind by itself, and says when it begins to measure', async () => {
+test('the paced generator sends what is due, counts each kind by itself, and reports when it begins to measure', async () => {
   let measuring = 0;
   const flow = { targets: [target], connections: 2, streams: 4, numbers: { first: 0, count: 10_000 } };
   const result = await runPacedLoad(

@@ -19,7 +19,7 @@ test.each([4_000, 16_000])('the curve shows a collapse above %i a second', async
   expect(steps.at(-1)?.toPeak).toBe(0.1);
 });
 
-test('a REST connection sends one request at a time, and tells refusals from successes', async () => {
+test('a REST connection sends one request at a time, and distinguishes refusals from successes', async () => {
   const server = createServer(({ url }, response) => {
     response.statusCode = url === '/2' ? 503 : 200;
     response.end('body');

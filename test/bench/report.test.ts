@@ -52,7 +52,7 @@ const fill = (document: string) => fillDocument(document, results);
 const blockOf = (what: string) => `before\n<!-- bench:${what} -->\nold\n<!-- bench end -->\nafter\n`;
 
 describe('a table', () => {
-  test('shows what somebody has a value for, with units, and three digits that mean something', () => {
+  test('shows the columns that have a value, with units, and three digits that mean something', () => {
     expect(cellsOf(measured)).toEqual([
       ['case', 'system', 'operation', 'ops/s', 'p50, ms'],
       ['256 in flight, all members', 'manifest', 'heartbeat, REST', '12,346', '1.23'],
@@ -135,7 +135,7 @@ describe('the document', () => {
       expect(fill(blockOf(name))).toBe(blockOf(name));
   });
 
-  test('names the run of a table, and says so when the machine did other work', () => {
+  test('names the run of a table, and adds a note when the machine did other work', () => {
     const block = blockOf('scenario heartbeat-rest');
     expect(fill(block)).toContain('Measured on 2026-01-02 with Manifest 1.0.0');
     expect(fill(block)).not.toContain('preliminary');
@@ -166,7 +166,7 @@ describe('the document', () => {
     expect(text).toMatch(/process dies \| 100 ms \| 200 ms \|\n.*machine disappears \| 101 ms \| 201 ms \|\n\n/);
   });
 
-  test('never says that a token makes lookups faster', () => {
+  test('never claims that a token makes lookups faster', () => {
     const rows = Object.entries({ gRPC: 106, REST: 73 }).flatMap(([operation, operationsPerSecond]) => [
       rowOf('linearizable', 'manifest', operation, { operationsPerSecond: 100 }),
       rowOf('linearizable', 'manifest, token', operation, { operationsPerSecond }),

@@ -6,7 +6,7 @@ import { type FileCoverage, listedBranches, uncoveredBranches, without } from '.
 const project = join(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
 
-describe('the branches that test/branches/README.md says no test takes', () => {
+describe('the branches that test/branches/README.md lists as uncovered', () => {
   const listed = listedBranches(read('test/branches/README.md'));
 
   test('are there', () => {
@@ -18,7 +18,7 @@ describe('the branches that test/branches/README.md says no test takes', () => {
     }
   });
 
-  test('are of the folders that are measured, and each is said once', () => {
+  test('are of the folders that are measured, and each is listed once', () => {
     for (const { file } of listed)
       expect(file).toMatch(/^src\/(raft|base|model|consul|search|formats|registry|history|views)\//);
     expect(new Set(listed.map((each) => JSON.stringify(each))).size).toBe(listed.length);

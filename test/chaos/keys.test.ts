@@ -6,7 +6,7 @@ const listed: Certainty = { state: 'listed', version: '1.0.1', leaseId: 7 };
 const absent: Certainty = { state: 'absent' };
 
 describe('what is certain of an instance', () => {
-  test('is what the last write said, when it was alone', () => {
+  test('is what the last write stored, when it was alone', () => {
     const key = new Key('a', 'a-0');
     key.endWrite(key.beginWrite(), listed);
     expect(key.certain).toEqual(listed);
@@ -26,7 +26,7 @@ describe('what is certain of an instance', () => {
     expect(key.certain).toEqual(listed);
   });
 
-  test('is nothing for ever after a write without an answer, which may still happen', () => {
+  test('is nothing from the time of a write without a response, which may still take effect', () => {
     const key = new Key('a', 'a-0');
     key.endWrite(key.beginWrite(), null);
     key.endWrite(key.beginWrite(), listed);

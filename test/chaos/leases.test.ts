@@ -4,7 +4,7 @@ import { unfairness } from './leases.ts';
 const renewal = { beganMs: 10_000, atMs: 10_020 };
 const never = Number.NEGATIVE_INFINITY;
 
-describe('what a reader is told of an instance that reported', () => {
+describe('the status that a reader sees for an instance that sent heartbeats', () => {
   test('is fair while it is up', () => {
     expect(unfairness('up', renewal, 99_000, never)).toBeNull();
   });
@@ -19,7 +19,7 @@ describe('what a reader is told of an instance that reported', () => {
     expect(unfairness('absent', renewal, 14_100, never)).toBeNull();
   });
 
-  test('is unfair when it is unknown, unless the cluster began anew since', () => {
+  test('is unfair when it is unknown, unless the cluster had a cold start since', () => {
     expect(unfairness('unknown', renewal, 10_100, never)).toMatch(/unknown/);
     expect(unfairness('unknown', renewal, 10_100, 9_999)).toMatch(/unknown/);
     expect(unfairness('unknown', renewal, 10_100, 10_050)).toBeNull();

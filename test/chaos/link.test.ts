@@ -125,7 +125,7 @@ describe('a link', () => {
     for (const each of [caller, another, around]) each.socket.destroy();
   });
 
-  test('that is silent tells a client of its server’s end only when it is open again', async () => {
+  test('that is silent notifies a client of its server’s end only when it is open again', async () => {
     const caller = new Caller(link.port);
     caller.socket.write('x');
     await caller.gathers(1);

@@ -56,7 +56,7 @@ describe('the report of a run', () => {
     ]);
   });
 
-  test('says how much was done, what was skipped, the verdict with its reasons, and where the evidence is', () => {
+  test('shows how much was done, what was skipped, the verdict with its reasons, and where the evidence is', () => {
     const text = describeRun(report);
     for (const part of [
       /kill-all +2 +3000 ms +900 ms/,

@@ -53,7 +53,7 @@ describe('what clients saw', () => {
     expect(lost.violations).toHaveLength(1);
   });
 
-  test('may go back in revisions never, whoever saw the greater one', async () => {
+  test('must never go back in revisions, whichever client saw the greater revision', async () => {
     const traffic = await play('REST', null, [
       [register, registered(1, 9)],
       [get, shown(1, 8)],

@@ -65,7 +65,7 @@ describe('the scripts', () => {
       expect(out).toContain(word);
   });
 
-  it('are there for shells that are known, which others are told', async () => {
+  it('are refused for an unknown shell, with a list of the supported shells', async () => {
     const { code, out, err } = await run(['completion', 'tcsh']);
     expect({ code, out }).toEqual({ code: 2, out: '' });
     expect(err).toContain('Allowed choices are bash, zsh, fish.');

@@ -90,14 +90,17 @@ describe('help', () => {
     ]);
   });
 
-  it.each([['help', 'lst'], ['lst', '--help'], ['lst']])('says that a command is unknown (%s %s)', async (...args) => {
-    const { code, out, err } = await run(args.filter(Boolean));
-    expect({ code, out, err }).toEqual({
-      code: 2,
-      out: '',
-      err: "error: unknown command 'lst'\n(Did you mean list?)\n",
-    });
-  });
+  it.each([['help', 'lst'], ['lst', '--help'], ['lst']])(
+    'reports that a command is unknown (%s %s)',
+    async (...args) => {
+      const { code, out, err } = await run(args.filter(Boolean));
+      expect({ code, out, err }).toEqual({
+        code: 2,
+        out: '',
+        err: "error: unknown command 'lst'\n(Did you mean list?)\n",
+      });
+    },
+  );
 
   it('groups the commands by their subject', async () => {
     const { out } = await run(['--help']);

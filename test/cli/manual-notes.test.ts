@@ -26,7 +26,7 @@ function start(isTerminal: boolean) {
   return { io, written };
 }
 
-test('an error that names a page says once where the page is installed', () => {
+test('an error that names a page states once where the page is installed', () => {
   const { io, written } = start(false);
   for (const text of [message, message, 'no file docs/mine.md\n']) io.writeError(text);
   expect(written.err).toBe(`${message}manual: ${place}\n${message}no file docs/mine.md\n`);

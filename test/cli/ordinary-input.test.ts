@@ -66,7 +66,7 @@ test.each([
   expect((await register(JSON.stringify({ ...web, ...change }))).err).toContain(`Did you mean "${meant}"?`);
 });
 
-test('wait and list say why a registered service does not match', async () => {
+test('wait and list report why a registered service does not match', async () => {
   await register(JSON.stringify({ ...web, name: 'early', version: '1.2.0-SNAPSHOT' }));
   const hint = "a range omits pre-releases; to include this one, use --version '^1 || 1.2.0-SNAPSHOT'";
   const { code, err } = await cli('wait', 'early', '--version', '^1', '--timeout', '1ms');

@@ -100,7 +100,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
 
   const overloaded = () => refusal(503, 'service_unavailable', { 'retry-after': '1' });
 
-  test('waits as long as Retry-After says before each retry at the only member', async () => {
+  test('waits as long as Retry-After specifies before each retry at the only member', async () => {
     const { members, driver } = await begin('list', 1, overloaded, { timeoutSeconds: 20 });
     expect(await driver.prints('the error')).toEqual({ error: 'service_unavailable' });
     const times = members.seen.map(({ atMs }) => atMs);

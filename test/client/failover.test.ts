@@ -96,7 +96,7 @@ test('an agent learns that another region has a service, and how old its copy is
   expect((await ask('list_changes', { datacenter: 'ap' })).changes).toMatchObject([{ datacenter: 'ap' }]);
 });
 
-test("an agent can use the name of its own region, and is told the region's name and no false similar service", async () => {
+test("an agent can use the name of its own region, and receives the region's name and no false similar service", async () => {
   const { registry, client } = await abroad();
   await client.register({ ...billing('home'), name: 'shop', metadata: { dependencies: ['billing', 'ledger'] } });
   const { ask } = await connectAgent(`${registry.url}/mcp`);

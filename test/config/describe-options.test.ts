@@ -15,7 +15,7 @@ describe('the configuration that a member prints', () => {
     expect(Object.keys(described)).toEqual(specs.filter(({ key }) => key !== null).map(({ name }) => name));
   });
 
-  it.each(['auth-token', 'cluster-secret'])('says whether there is a %s and never which', (name) => {
+  it.each(['auth-token', 'cluster-secret'])('shows whether there is a %s and never which', (name) => {
     const described = describeOptions(read({ [name]: secret }));
     expect(described[name]).toBe('(set)');
     expect(JSON.stringify(described)).not.toContain(secret);

@@ -36,7 +36,7 @@ describe('the log', () => {
     expect(line).not.toContain('hush-hush');
   });
 
-  it('says whether a member has a token and a cluster secret', () => {
+  it('shows whether a member has a token and a cluster secret', () => {
     const options = readOptions({ flags: { 'auth-token': 'hush-hush-hush-hush' }, environment: {} });
     const [line = ''] = logged((logger) => logger.info({ options: describeOptions(options) }, 'starting'));
     expect(JSON.parse(line).options).toMatchObject({ 'auth-token': '(set)', 'cluster-secret': '(none)' });

@@ -477,19 +477,19 @@ it('finds the data directory of a member whose secret was moved away, as before 
   expect(readDataDir(sources)).toBe(directory);
 });
 
-it('says how to join a cluster that has no secret yet', () => {
+it('explains how to join a cluster that has no secret yet', () => {
   const flags = { join: 'true', peers: 'node-1=127.0.0.1:8503,node-2=127.0.0.1:8513', 'data-dir': directory };
   expect(problemsOf({ flags }).join('\n')).toMatch(
     /If the cluster has none.*restart.*\n +chora-manifest secret --file/,
   );
 });
 
-it('says that the only member of a cluster moves without --join', () => {
+it('explains that the only member of a cluster moves without --join', () => {
   const flags = { join: 'true', peers: 'node-1=10.0.0.2:8503', 'cluster-secret': secret, 'data-dir': directory };
   expect(problemsOf({ flags }).join('\n')).toContain('If this is the only member, omit join');
 });
 
-it('tells the only member to remove rejoin', () => {
+it('advises the only member to remove rejoin', () => {
   const flags = { rejoin: 'true', peers: 'node-1=127.0.0.1:8503', 'cluster-secret': secret };
   expect(() => read({ flags })).toThrow('If this is the only member, remove rejoin');
 });

@@ -10,7 +10,7 @@ const event = (revision: number, service = 'web') => {
 const startAt = (revision: number) => ({ revision, wallMs: 5_000 });
 const revisions = (events: readonly RegistryEvent[]) => events.map(({ revision }) => revision);
 
-test('what happened after a revision is told in order, as much of it as is asked for', () => {
+test('returns the events after a revision in order, up to the requested number', () => {
   const history = new EventHistory(startAt(7), 100, 1_000);
   for (const revision of [8, 9, 10]) history.add(event(revision));
   expect(revisions(history.after(7, 2))).toEqual([8, 9]);

@@ -24,13 +24,13 @@ function change(type: ChangeType, after: Instance, previous: Instance | null): R
   return { type, revision: 4, atMs: 0, instance: after, previous };
 }
 
-test('an event concerns whoever watches for what the instance is now, and for what it was', () => {
+test('an event matches the watches for both the new and the previous state of its instance', () => {
   const event = change('updated', instance({ tags: ['new'] }), instance({ tags: ['old'] }));
   const watchers: InstanceFilter[] = [{ tags: ['new'] }, { tags: ['old'] }, { tags: ['other'] }, { services: ['web'] }];
   expect(watchers.map((filter) => concerns(event, filter))).toEqual([true, true, false, true]);
 });
 
-test('who watches healthy instances hears of the one that is not healthy any more', () => {
+test('a watcher of healthy instances receives the event of an instance that is no longer healthy', () => {
   const event = change('status', instance({}, 'unhealthy'), instance({}, 'up'));
   expect(concerns(event, { status: 'up' })).toBe(true);
   expect(concerns(event, { status: 'unhealthy' })).toBe(true);
@@ -78,7 +78,7 @@ test('whatever concerns a watcher is among the events of its topic', () => {
   expect(concerned).toBeGreaterThan(50);
 });
 
-test('a change of one service is no topic of those who watch another (watch fan-out)', () => {
+test('a change of one service is no topic of the watchers of another (watch fan-out)', () => {
   const event = change('updated', instance(), instance());
   expect(topicsOf(event)).not.toContain(topicsFor({ services: ['api'] })[0]);
 });

@@ -44,7 +44,7 @@ describe('limits of the search', () => {
   });
 });
 
-describe('what is said of a history that is wrong', () => {
+describe('the report on a history that is not linearizable', () => {
   const noise = Array.from({ length: 40 }, (_, i) => ['n', write(100 + i), ok] as const);
   const history = historyFrom<RegisterInput, RegisterOutput>([
     ...noise,

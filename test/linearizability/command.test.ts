@@ -55,7 +55,7 @@ describe('the exit code', () => {
   });
 });
 
-test('what the log says about a request without an answer counts', () => {
+test('the log decides the outcome of a request without a response', () => {
   const lost = { ...write, request: 'r1' };
   const history = lines(header, lost, { type: 'unknown', process: 'a', time: 2 }, ...readOf(1));
   expect(run(history).code).toBe(0);

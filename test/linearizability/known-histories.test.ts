@@ -60,7 +60,7 @@ describe('a register', () => {
     expect(verdictOf(['b', read, value(1)], ...lost)).toBe('not-linearizable');
   });
 
-  test('is checked by its log, where that says whether a write without an answer happened', () => {
+  test('is checked by its log, if that shows whether a write without an answer happened', () => {
     const seen = historyFrom<RegisterInput, RegisterOutput>([
       ['a', write(1)],
       ['a', 'lost'],
@@ -72,7 +72,7 @@ describe('a register', () => {
     expect(checkHistory(resolveFromLog(seen, { present: request }), registerModel).verdict).toBe('linearizable');
   });
 
-  test('has to show what was in the log to whoever asks after the log was read', () => {
+  test('must show the content of the log to every read that starts after the log was read', () => {
     const unseen = historyFrom<RegisterInput, RegisterOutput>([
       ['a', write(1)],
       ['a', 'lost'],
@@ -138,7 +138,7 @@ describe('a map with append', () => {
     expect(verdictOf(['a', append(1), ok], ['b', append(2), ok], ['c', get, list(2)])).toBe('not-linearizable');
   });
 
-  test('forgets its list when it is put anew', () => {
+  test('forgets its list when it is put again', () => {
     const put: MapLine[] = [
       ['a', append(1), ok],
       ['a', { type: 'put', key: 'k', value: [7] }, ok],

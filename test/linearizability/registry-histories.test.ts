@@ -100,7 +100,7 @@ describe('one instance', () => {
     expect(verdictOf([...lost, ['b', register('2'), registered(2)], ['b', get, absent]])).toBe('not-linearizable');
   });
 
-  test('says truly whether it was listed before', () => {
+  test('must report correctly whether it was listed before', () => {
     expect(verdictOf([listed, ['b', register('2'), registered(2, true)]])).toBe('not-linearizable');
     expect(verdictOf([['a', register('1'), registered(1, false)]])).toBe('not-linearizable');
   });
@@ -131,7 +131,7 @@ describe('one instance', () => {
     expect(verdictOf([listed, ['b', heartbeat(2), ok]])).toBe('not-linearizable');
   });
 
-  test('tells truly how it went', () => {
+  test('must report the true cause of its removal', () => {
     const gone = (cause: 'expired' | 'deregistered'): Line => ['a', heartbeat(), { type: 'gone', cause }];
     expect(verdictOf([listed, ['a', deregister, ok], gone('expired')], {})).toBe('not-linearizable');
     expect(verdictOf([listed, ['b', get, absent], gone('expired')], {})).toBe('linearizable');

@@ -180,7 +180,7 @@ test('after an upgrade, a member that has caught up through a snapshot without r
   expect(await problemsOfEach()).toEqual(Array(3).fill(['web expired']));
 });
 
-test('a member discards a snapshot that it could not read, says so, and starts again from its log', async () => {
+test('a member discards a snapshot that it could not read, reports that, and starts again from its log', async () => {
   await start();
   await takeSnapshots();
   const invalid = { name: 'web', id: 'a', leaseId: -1, cause: 'expired', atWallMs: 0, atLeaseMs: 0 } as const;

@@ -27,7 +27,7 @@ test('a write through any member is read from every other at once', async () => 
   }
 });
 
-test('the history of every member says who asked for each change', async () => {
+test('the history of every member records who asked for each change', async () => {
   cluster = new MemoryCluster();
   await cluster.start();
   const { registry } = cluster.member('b');
@@ -48,7 +48,7 @@ test('the history of every member says who asked for each change', async () => {
   }
 });
 
-test('heartbeats renew, and those for a lease that is not there say why', async () => {
+test('heartbeats renew a lease, and return the reason if the lease does not exist', async () => {
   cluster = new MemoryCluster();
   await cluster.start();
   const { registry } = cluster.member('b');
@@ -167,7 +167,7 @@ test('a fleet that only sends heartbeats gets snapshots, although its heartbeats
   expect(member.status().appliedIndex).toBeLessThan(500);
 });
 
-test('node id reuse: a member that lost its disk waits and says what to do, and the others go on', async () => {
+test('node id reuse: a member that lost its disk waits and explains what to do, and the others go on', async () => {
   cluster = new MemoryCluster();
   await cluster.start();
   await cluster.member('a').registry.register(record('svc', 'one'));
@@ -389,7 +389,7 @@ test('a member that was stopped is unreachable at once, so that nobody restarts 
   await clock.during(cluster.stop(), 'the stop');
 });
 
-test('all members say that the cluster often loses its leader, but not after handovers, and count each new leader once', async () => {
+test('all members report that the cluster often loses its leader, but not after handovers, and count each new leader once', async () => {
   const clock = new HandClock();
   cluster = new MemoryCluster({}, clock);
   await clock.during(cluster.start(), 'the start');

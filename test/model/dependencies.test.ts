@@ -33,7 +33,7 @@ test('a service is the sum of its instances', () => {
   ]);
 });
 
-test('what nobody is and somebody needs is missing', () => {
+test('a service that is needed but not registered is missing', () => {
   expect(graphOf('web>db,cache', 'api>db').missing).toEqual([
     { name: 'cache', required_by: ['web'] },
     { name: 'db', required_by: ['api', 'web'] },
@@ -171,7 +171,7 @@ test.each([
   ['one dependency more', ['web>db,disk', 'db>disk']],
   ['a service more', ['web>db', 'db>disk', 'disk']],
   ['another service', ['web>db', 'disk>disk']],
-])('the shape of a graph is made anew for %s', (_what, lines) => {
+])('the shape of a graph is rebuilt for %s', (_what, lines) => {
   const maker = new GraphMaker();
   inOneGo(maker.making(nodesOf(instancesOf('web>db', 'db>disk'))));
   expect(inOneGo(maker.making(nodesOf(instancesOf(...lines))))).toEqual(graphOf(...lines));

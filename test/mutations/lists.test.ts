@@ -37,7 +37,7 @@ describe('the bugs that the tests are tried with', () => {
     }
   });
 
-  test('have titles that tell them apart, and differ', () => {
+  test('have unique titles and unique changes', () => {
     const titles = allMutations.map(({ title }) => title);
     expect(new Set(titles).size).toBe(titles.length);
     const changes = allMutations.map(({ file, search, replacement }) => JSON.stringify([file, search, replacement]));
@@ -75,7 +75,7 @@ describe('the command', () => {
     [['--only', '99'], '"99" is neither a problem nor a part of a title'],
     [['--jobs', '9'], '--jobs must be 1 to 4'],
     [['-o', 'yaml'], '--output must be one of text, markdown, json'],
-  ])('says what is wrong with %j', (parameters, message) => {
+  ])('reports what is wrong with %j', (parameters, message) => {
     expect(() => readArguments(parameters)).toThrow(message);
   });
 });

@@ -164,7 +164,7 @@ test.each([
   expect(result).toMatchObject({ output: 'Responded to ping', mcp: { toolList: { count } } });
 });
 
-test('counts the tools that it cannot keep, and says when it stops reading', async () => {
+test('counts the tools that it cannot keep, and reports when it stops reading', async () => {
   const names = Array.from({ length: 1_000 }, (_, at) => `tool_${at}`);
   const toolList = (await probeWith({ 'tools/list': () => pageOf(names) }))?.mcp?.toolList;
   expect(toolList?.count).toBe(1_000);

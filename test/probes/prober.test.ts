@@ -246,7 +246,7 @@ describe('an HTTP check', () => {
     expect(await probe('http', url)).toBe('passing: HTTP 200');
   });
 
-  test('verifies the certificate unless it is told not to', async () => {
+  test('verifies the certificate unless verification is disabled', async () => {
     const certificate = issueClientPortCertificate('a-secret-of-a-cluster-that-only-tests-know', ['localhost']);
     const url = `https://${await listen(createSecureServer(certificate, (_, response) => response.end()))}`;
     expect(await probe('http', url)).toMatch(/^critical: The certificate is not accepted/);

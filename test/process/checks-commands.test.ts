@@ -73,7 +73,7 @@ it.each([
   [['--permanent'], 'needs no heartbeats. It stays until you deregister hint/hint.'],
   [['--check', 'ttl'], 'sends no heartbeats, so the registry soon removes the instance'],
   [['--check', 'ttl', '--permanent'], 'sends no heartbeats, so the instance is soon unhealthy'],
-])('says what happens to an instance with %j', async (args, text) => {
+])('explains what happens to an instance with %j', async (args, text) => {
   expect(await register('hint', ...args)).toMatchObject({ code: 0, err: expect.stringContaining(text) });
 });
 
@@ -117,7 +117,7 @@ it('shows why a check fails, and no heartbeat as the reason', async () => {
   }
 });
 
-it('applies a changed header, and says that a dry run cannot see it', async () => {
+it('applies a changed header, and reports that a dry run cannot see it', async () => {
   const apply = (key: string, ...args: readonly string[]) => {
     const input = `name: db\ninterfaces: { REST: "${url}" }\nchecks: [{ type: tcp }, { type: http, headers: { key: ${key} } }]`;
     return call(['apply', '-', ...args], { input });

@@ -62,7 +62,7 @@ test("a gateway on a member's machine does not give its clients that machine as 
   );
 });
 
-test('checks keep an instance up without heartbeats, say why it fails, and remove it unless it is permanent', async () => {
+test('checks keep an instance up without heartbeats, report why it fails, and remove it unless it is permanent', async () => {
   const ttl = { heartbeat_interval: 1, unhealthy_after: 1.5, remove_after: 4 };
   expect((await register('passing', { ttl })).body.status).toBe('unknown');
   await register('permanent', { ttl, permanent: true });

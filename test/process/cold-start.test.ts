@@ -63,7 +63,7 @@ test('after a restart of all members every read shows unknown until the heartbea
   }
 });
 
-test('neither the restart of one member nor a change of leader turns anybody unknown', async () => {
+test('neither the restart of one member nor a change of leader turns any instance unknown', async () => {
   // Nobody sends heartbeats here, and a slow machine may take minutes.
   cluster = await startCluster({ env: { ...env, MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
   const { urls } = cluster;

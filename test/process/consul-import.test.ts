@@ -115,7 +115,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
     expect(await index()).toBe(before);
   });
 
-  test('copies services, probes and statuses, and says what it cannot copy', async () => {
+  test('copies services, probes and statuses, and reports what it cannot copy', async () => {
     const { code, out, err } = await importing(['-o', 'json']);
     expect(code, err).toBe(0);
     expect(JSON.parse(out)).toMatchObject([

@@ -49,7 +49,7 @@ test('a registration that arrives at several members with the same idempotency k
   expect(listed.body).toMatchObject({ version: '2.0.0', lease_id: newer.body.lease_id });
 });
 
-test('a stale read says how old it may be', async () => {
+test('a stale read reports how old it may be', async () => {
   const { status, headers } = await call(cluster.urls[2] ?? '', 'GET', '/v1/services?consistency=stale');
   expect(status).toBe(200);
   expect(Number(headers['x-manifest-staleness-ms'])).toBeLessThan(5_000);

@@ -115,7 +115,7 @@ test('members that each ran alone serve no clients with the same --peers, until 
   for (const i of [0, 1]) expect((await idsAt(i)).sort()).toEqual(['alone-0', 'joined']);
 });
 
-test('members with emptied data directories wait, and the cluster can be rebuilt as they say', async () => {
+test('members with emptied data directories wait, and the cluster can be rebuilt as they advise', async () => {
   cluster = await startCluster();
   expect(await register(0, 'first')).toBe(201);
   const replace = /another data directory.*replace node-\d, which loses no data/;

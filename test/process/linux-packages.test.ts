@@ -185,7 +185,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     expect(await stop(member)).toEqual([0, null]);
   });
 
-  test('a purge stops the units and removes the program, but keeps the data and says so', async () => {
+  test('a purge stops the units and removes the program, but keeps the data and reports that', async () => {
     const data = () => root.run('find /var/lib/manifest /etc/manifest /etc/consul.d -type f -exec md5sum {} +');
     const before = await data();
     expect(before).toContain('/var/lib/manifest/');

@@ -16,7 +16,7 @@ afterEach(async () => {
 });
 
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-test('real members answer as their description says: well, badly, and without a majority', async () => {
+test('real members respond as their description specifies: on success, on errors, and without a majority', async () => {
   cluster = await startCluster({
     nodes: 3,
     env: {

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { patientRequests, startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 
-test('all members say since when a slow follower delays the lease clock, and stop when it is well again', async () => {
+test('all members report since when a slow follower delays the lease clock, and stop when it is well again', async () => {
   const cluster = await startCluster({
     env: { ...patientRequests, MANIFEST_ELECTION_TIMEOUT_MS: '3000' },
   });

@@ -139,7 +139,7 @@ class Prometheus {
   }
 }
 
-test('Prometheus watches exactly the instances that are listed, alerts when a service is down, and goes on while the registry cannot tell', async ({
+test('Prometheus watches exactly the instances that are listed, alerts when a service is down, and goes on while the registry is unavailable', async ({
   skip,
 }) => {
   if (!isInstalled) {

@@ -39,7 +39,7 @@ function serve(ports: readonly number[], env: Readonly<Record<string, string>>) 
   return { child, said, ended: once(child, 'close') as Promise<[number | null, string | null]> };
 }
 
-test('a member names every port that is taken, at once, and says nothing else', async () => {
+test('a member names every port that is taken, at once, and prints nothing else', async () => {
   const ports = await freePorts(3);
   const [rest, grpc] = ports;
   for (const port of [rest, grpc]) {
@@ -67,7 +67,7 @@ test('a single member with a cluster secret names the option for a peer port tha
 });
 
 // In a process of its own: what it guards against is a loop that no timeout of a test would end.
-test.skipIf(!existsSync('/proc/self'))('a data directory that cannot be made is told', async () => {
+test.skipIf(!existsSync('/proc/self'))('a data directory that cannot be created is reported', async () => {
   const { said, ended } = serve(await freePorts(3), { MANIFEST_DATA_DIR: '/proc/nowhere' });
   expect(await ended).toEqual([1, null]);
   expect(said.err).toMatch(/^error: the directory \/proc\/nowhere cannot be made: .*\nhint: .*--data-dir\n$/);

@@ -25,7 +25,7 @@ describe('a membership', () => {
     expect(initialMembership(['c', 'a', 'b'])).toEqual(membership({ voters: ['a', 'b', 'c'] }));
   });
 
-  test('knows who has a say, and who takes part', () => {
+  test('identifies its voters, and lists all its members', () => {
     expect(['a', 'c', 'd', 'e', 'x'].map((id) => isVoter(joint, id))).toEqual([true, true, true, false, false]);
     expect(memberIds(joint)).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
@@ -108,7 +108,7 @@ describe('a change of the membership', () => {
 describe('the history of memberships', () => {
   const [first, second, third] = [initialMembership(['a']), initialMembership(['a', 'b']), joint];
 
-  test('tells which was in force at an index', () => {
+  test('returns the membership that was in force at an index', () => {
     const history = new MembershipHistory(5, first);
     history.changed(8, second);
     history.changed(9, third);

@@ -16,7 +16,7 @@ const alive = (readRound: number, term = 1): RaftMessage =>
   from.heartbeatAnswer({ from: 'a', to: 'b', term, readRound });
 
 describe('what rests on nothing new', () => {
-  test('is said at once, and handed out once', () => {
+  test('is sent immediately, and only once', () => {
     const { kept } = persistence([1]);
     kept.send(alive(0));
     expect(kept.hasMessages).toBe(true);
@@ -26,7 +26,7 @@ describe('what rests on nothing new', () => {
 });
 
 describe('a vote', () => {
-  test('vote persistence: is said only when it is durable, and goes to disk together with its term', () => {
+  test('vote persistence: is sent only when it is durable, and goes to disk together with its term', () => {
     const { kept } = persistence();
     kept.enterTerm(3);
     kept.voteFor('b');
@@ -52,7 +52,7 @@ describe('a vote', () => {
     expect([said(kept), kept.isStateDurable]).toEqual([['vote-response'], true]);
   });
 
-  test('is given once a term, and may be said again', () => {
+  test('is given once a term, and may be sent again', () => {
     const { kept } = persistence();
     kept.enterTerm(1);
     kept.voteFor('b');
@@ -69,7 +69,7 @@ describe('a vote', () => {
 });
 
 describe('an acknowledgement', () => {
-  test('is said only when the log is durable so far', () => {
+  test('is sent only when the log is durable so far', () => {
     const { log, kept } = persistence([1]);
     log.append(entriesOf([1, 1], 1));
     kept.send(acknowledged(2), 2);
@@ -81,7 +81,7 @@ describe('an acknowledgement', () => {
     expect(said(kept)).toEqual(['append-response']);
   });
 
-  test('async append ABA: is never said any more in a later term', () => {
+  test('async append ABA: is never sent in a later term', () => {
     const { log, kept } = persistence([1]);
     log.append([entry(2, 1)]);
     kept.send(acknowledged(2), 2);

@@ -179,7 +179,7 @@ describe('the receiver of a snapshot', () => {
   const acknowledged = (nextChunkIndex: number): ChunkVerdict => ({ action: 'acknowledge', nextChunkIndex });
   const refused = (reason: 'old' | 'damaged'): ChunkVerdict => ({ action: 'refuse', reason });
 
-  test('takes the chunks in order and says when it is complete', () => {
+  test('takes the chunks in order and reports when it is complete', () => {
     const machine = receiver();
     expect([0, 1, 2, 3].map((i) => machine.receive(chunk(i), 0))).toEqual([
       appended(1),
@@ -200,7 +200,7 @@ describe('the receiver of a snapshot', () => {
     expect(receiver(1).receive(chunk(1, { data: bytes('xx') }), 0)).toEqual(acknowledged(1));
   });
 
-  test('refuses a whole whose bytes are not what was announced, and begins anew', () => {
+  test('refuses a whole whose bytes are not what was announced, and starts over', () => {
     for (const parts of [{ checksum: 1 }, { sizeBytes: 9 }]) {
       const machine = new SnapshotReceiver(checksum);
       for (let i = 0; i < 3; i++) machine.receive(chunk(i, parts), 0);
@@ -223,11 +223,11 @@ describe('the receiver of a snapshot', () => {
     expect(receiver().receive(chunk(0), 19)).toEqual(appended(1));
   });
 
-  test('says again that it is complete when that word was lost, although the snapshot is installed by now', () => {
+  test('reports completion again when its response was lost, although the snapshot is installed by now', () => {
     expect(receiver(4).receive(chunk(3), 20)).toEqual(acknowledged(4));
   });
 
-  test('begins anew when what it had completed was not installed, instead of calling it complete for ever', () => {
+  test('starts over when a completed snapshot was not installed, instead of reporting it as complete forever', () => {
     const machine = receiver(4);
     expect(machine.receive(chunk(0), 19)).toEqual(appended(1));
     expect(machine.receive(chunk(1), 19)).toEqual(appended(2));
@@ -252,7 +252,7 @@ describe('the receiver of a snapshot', () => {
     ['its bytes', { checksum: 1 }],
     ['the number of its chunks', { chunkCount: 5 }],
     ['its size', { sizeBytes: 9 }],
-  ])('tells a snapshot from another by %s', (_, parts) => {
+  ])('distinguishes a snapshot from another by %s', (_, parts) => {
     expect(receiver(2).receive(chunk(2, parts), 0)).toEqual(acknowledged(0));
   });
 

@@ -307,7 +307,7 @@ describe('heartbeats', () => {
 });
 
 describe('a deregistration', () => {
-  test('takes the instance from the list and says when', () => {
+  test('takes the instance from the list and reports when', () => {
     machine.register('billing', 'one');
     machine.pass(2_000);
     const { result, events } = machine.apply({ type: 'deregister', name: 'billing', id: 'one', leaseId: 1 });
@@ -385,7 +385,7 @@ describe('an expiry', () => {
     expect(machine.expire(1, 'unhealthy', 2).events).toHaveLength(1);
   });
 
-  test('of one lease says nothing of the others in the same entry', () => {
+  test('of one lease does not affect the others in the same entry', () => {
     for (const id of ['one', 'two', 'three']) machine.register('billing', id);
     const checked = [1, 2, 3].map((leaseId) => ({
       leaseId,
@@ -417,7 +417,7 @@ describe('a term', () => {
     expect(machine.state.position.term).toBe(2);
   });
 
-  test('empty list after restart: that opens after a cold start turns everybody unknown, listed as before, with a full period to report', () => {
+  test('empty list after restart: that opens after a cold start turns all instances unknown, listed as before, with a full period to report', () => {
     machine.register('billing', 'up');
     machine.register('billing', 'unhealthy');
     machine.expire(2, 'unhealthy');
@@ -629,7 +629,7 @@ describe('an entry', () => {
     expect(machine.state.appliedIndex).toBe(1);
   });
 
-  test('whose bytes are no command is damage, and says so', () => {
+  test('whose bytes are no command is reported as damage', () => {
     expect(() => machine.state.apply(2, Uint8Array.of(0xff, 0xff))).toThrow();
   });
 });

@@ -162,7 +162,7 @@ describe('a snapshot', () => {
     }
   });
 
-  test('with a byte altered is refused in words, or is a state that can be told from the true one', () => {
+  test('with a byte altered is refused in words, or is a state that can be distinguished from the true one', () => {
     // The hash omits the rosters.
     const contentOf = (each: typeof state): string => hashOf(each) + JSON.stringify(captureOf(each).rosters);
     for (let position = 0; position < bytes.length; position += 11) {

@@ -11,7 +11,7 @@ test('a new member waits for others that know it, but not on loopback or without
   expect(listenMs({ 'peer-host': '0.0.0.0' }, false)).toBe(0);
 });
 
-test('a member that began alone tells later members an address at which they reach it', () => {
+test('a member that began alone sends later members an address at which they reach it', () => {
   const addressWith = (flags: Record<string, string>) => {
     const { peerAddress, peers } = settingsOf(readOptions({ flags, environment: {} }));
     // The log gets this one when another member joins.

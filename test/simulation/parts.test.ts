@@ -48,7 +48,7 @@ describe('the world', () => {
 });
 
 describe('a process', () => {
-  test('hears what came while it was paused when it goes on, and nothing once it is dead', async () => {
+  test('receives the messages from its pause when it resumes, and none once it is dead', async () => {
     const world = new SimulatedWorld(null);
     const process = processIn(world);
     const heard: string[] = [];
@@ -64,7 +64,7 @@ describe('a process', () => {
     expect(heard).toEqual(['while paused']);
   });
 
-  test('dies between two things that it does, when it is told to', () => {
+  test('dies between two actions on request', () => {
     const process = processIn(new SimulatedWorld(null));
     process.killAfterActs(2);
     expect([process.act(), process.act(), process.act()]).toEqual([true, true, false]);

@@ -52,7 +52,7 @@ beforeEach(() => {
   watched.begins({ initial: false, floor: 0 });
 });
 
-describe('what a watcher hears', () => {
+describe('what a watcher receives', () => {
   const beginning: WatchEvent = { type: 'progress', revision: 0 };
 
   test('is right when each change that concerns it comes once and in order', () => {
@@ -74,7 +74,7 @@ describe('what a watcher hears', () => {
     expect(hear(beginning, ...revisions.map(change))).toMatch(/the log says/);
   });
 
-  test('is wrong when it is told of progress past a change', () => {
+  test('is wrong when it reports progress past a change', () => {
     expect(hear(beginning, { type: 'progress', revision: 2 })).toMatch(/1 is missing/);
   });
 
@@ -83,7 +83,7 @@ describe('what a watcher hears', () => {
     expect(hear({ type: 'progress', revision: 2 })).toMatch(/3 was applied before/);
   });
 
-  test('has to tell of what leaves its selection', () => {
+  test('must include an instance that leaves its selection', () => {
     watched = new Watched(world, journal, 'watcher', { tags: ['red'] });
     expect(hear(beginning, change(1), { type: 'progress', revision: 4 })).toMatch(/3 is missing/);
   });

@@ -142,7 +142,7 @@ export function describeDamage(lives: () => Lives): void {
       expect(await refused(() => {})).toContain('in the log, entry 2 is of a kind that this version does not know');
     });
 
-    it('the refusal says where, and what to do, and comes again at the next start', async () => {
+    it('the refusal reports the place and the fix, and comes again at the next start', async () => {
       const { storage, files } = await lives().begin();
       await storage.write(append(hardState(1), ...entries(1, 3)));
       const message = await refused((contents) => flip(contents, log, 100));

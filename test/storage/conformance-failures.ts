@@ -41,13 +41,13 @@ export function describeFailures(lives: () => Lives): void {
       await expect(written).rejects.toThrow(StorageFailedError);
     });
 
-    it('on a read-only disk says so', async () => {
+    it('on a read-only disk reports the cause', async () => {
       const { storage, files } = await lives().begin();
       files.failNextWrite(new Error('EROFS: read-only file system'));
       await expect(storage.write(append(hardState(1)))).rejects.toThrow(`The disk under ${files.place} is read-only (`);
     });
 
-    it('on a full disk says so, and that what was acknowledged is kept', async () => {
+    it('on a full disk reports the cause, and that what was acknowledged is kept', async () => {
       const { storage, files } = await lives().begin();
       files.failNextWrite(new Error('IO error: 000005.log: No space left on device'));
       await expect(storage.write(append(hardState(1)))).rejects.toThrow(
@@ -55,7 +55,7 @@ export function describeFailures(lives: () => Lives): void {
       );
     });
 
-    it('without permission says whose files they must be', async () => {
+    it('without permission explains whose files they must be', async () => {
       const { storage, files } = await lives().begin();
       files.failNextWrite(new Error("EACCES: permission denied, open '00000001.log'"));
       await expect(storage.write(append(hardState(1)))).rejects.toThrow(
@@ -75,7 +75,7 @@ export function describeFailures(lives: () => Lives): void {
   });
 
   describe('the lock', () => {
-    it('keeps a second opener out, with a text that says what to do', async () => {
+    it('keeps a second opener out, with a text that explains what to do', async () => {
       const { storage, files } = await lives().begin();
       const second = lives().next().storage;
       const outcome = await second.open().catch((error: unknown) => error);

@@ -74,7 +74,7 @@ export function describeSnapshots(lives: () => Lives): void {
       expect((await lives().paths()).filter(isSnapshot)).toStrictEqual(['snapshots/7-1.snapshot']);
     });
 
-    it('can be read to its end by whoever opened it before it was replaced', async () => {
+    it('can be read to its end by a reader that opened it before it was replaced', async () => {
       const { storage } = await withTen();
       await storage.commitSnapshot(await staged(storage, snapshotAt(4), 'four'), 2);
       const reader = storage.openSnapshot();
@@ -146,7 +146,7 @@ export function describeSnapshots(lives: () => Lives): void {
   });
 
   describe('an installed snapshot', () => {
-    it('takes the place of log and snapshot, and the log begins anew behind it', async () => {
+    it('takes the place of log and snapshot, and the log restarts after it', async () => {
       const { storage } = await withTen();
       await storage.commitSnapshot(await staged(storage, snapshotAt(4), 'four'), 2);
       await staged(storage, snapshotAt(50, 3), 'from the leader', 4);

@@ -95,7 +95,7 @@ onLinux('sync before acknowledgement: a new or deleted name is synced with its f
 test.each([
   ['damaged', (folder: string) => writeFileSync(join(folder, 'CURRENT'), '')],
   ['without one of its files', (folder: string) => writeFileSync(join(folder, 'CURRENT'), 'MANIFEST-000099\n')],
-])('a history that is %s begins anew, and the data directory is opened', async (_what, damage) => {
+])('a history that is %s is reset, and the data directory is opened', async (_what, damage) => {
   await files.database.put('1', Buffer.from('event'));
   await files.unlock();
   damage(join(root, 'data/history'));

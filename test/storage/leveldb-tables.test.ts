@@ -53,7 +53,7 @@ test('a flipped bit is found in each byte before the footer of a table', async (
   expect(missed).toEqual([]);
 });
 
-test('a history with a damaged table begins anew, because LevelDB could end the process', async () => {
+test('a history with a damaged table is reset, because LevelDB could end the process', async () => {
   expect(await restart()).toEqual([12]);
   flip(100);
   expect(await restart()).toEqual([0, `${name} is damaged`]);

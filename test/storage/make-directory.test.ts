@@ -18,7 +18,7 @@ test('a directory is made with those above it, and stays where it is there alrea
   expect(statSync(join(path, 'kept')).isFile()).toBe(true);
 });
 
-test('what stands in the way is told with the directory that was wanted', async () => {
+test('an obstacle in the path is reported with the requested directory', async () => {
   writeFileSync(join(base, 'file'), '');
   for (const path of [join(base, 'file'), join(base, 'file', 'below')]) {
     await expect(makeDirectory(path)).rejects.toThrow(DirectoryError);

@@ -28,7 +28,7 @@ async function pausesOf(random: number, lastingMs: readonly number[]): Promise<n
   return pauses;
 }
 
-test('the pause doubles up to its limit, and starts anew only after an attempt that has lasted', async () => {
+test('the pause doubles up to its limit, and is reset only after an attempt that has lasted', async () => {
   expect(await pausesOf(1, [1, 1, 1, 1, 1, 600, 1])).toEqual([100, 200, 400, 500, 500, 100, 200]);
 });
 

@@ -87,7 +87,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
     });
 
     describe('a queue', () => {
-      it('that is full drops the newest messages and says so once, and not within send', async () => {
+      it('that is full drops the newest messages and reports that once, and not within send', async () => {
         const queue = {
           exchange: { maxMessages: 10, maxBytes: 1e6 },
           snapshots: { maxMessages: 10, maxBytes: 1e6 },
@@ -124,7 +124,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         expect(b.heard.received.length).toBe(3);
       });
 
-      it('tells how many bytes wait on both lanes, and none once they are gone', async () => {
+      it('reports how many bytes wait on both lanes, and none once they are gone', async () => {
         const { a, b } = await pair();
         a.transport.send('b', command(5_000));
         const onOneLaneBytes = a.transport.queuedBytes('b');
@@ -147,7 +147,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         expect(a.heard.unreachablePeers.toSorted()).toStrictEqual(['b', 'nobody']);
       });
 
-      it('that comes back at its address hears what is sent from then on, and nothing older', async () => {
+      it('that comes back at its address receives what is sent from then on, and nothing older', async () => {
         const { a, b } = await pair();
         await b.transport.close();
         await eventually('the end of the connection', () => a.heard.exitedPeers.includes('b'));

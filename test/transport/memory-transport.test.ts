@@ -62,7 +62,7 @@ describe('a network in memory', () => {
     expect(b.heard.numbers()).toStrictEqual([1]);
   });
 
-  it('that is cut in one direction loses what goes there, tells the sender, and carries what comes back', () => {
+  it('that is cut in one direction loses what goes there, notifies the sender, and carries what comes back', () => {
     network.cut('a', 'b');
     a.transport.send('b', numbered(1));
     b.transport.send('a', numbered(2));

@@ -32,7 +32,7 @@ describe('an address', () => {
 });
 
 describe('a backoff', () => {
-  it('doubles from the first wait to the longest, less up to a half by chance, and starts anew when reset', () => {
+  it('doubles from the first wait to the longest, less up to a half by chance, and starts over when reset', () => {
     const backoff = new Backoff(100, 1_000);
     const longest = [100, 200, 400, 800, 1_000, 1_000];
     for (let round = 0; round < 50; round++) {
@@ -116,13 +116,13 @@ describe('a probe', () => {
       probe(address(port), null, timings(timeoutMs), 'listen', (problem) => resolve(problem?.message ?? null)),
     );
 
-  it('succeeds where a server speaks, and leaves', async () => {
+  it('succeeds if a server responds, and then disconnects', async () => {
     const server = await TcpServer.listen((socket) => socket.write('settings'));
     expect(await settled(server.port, 5_000)).toBe(null);
     await server.close();
   });
 
-  it('says what is wrong where nothing listens, where nothing speaks, and where it is sent away', async () => {
+  it('reports a refused connection, a timeout and a closed connection', async () => {
     const closed = await TcpServer.listen(() => {});
     await closed.close();
     expect(await settled(closed.port, 5_000)).toContain('ECONNREFUSED');
@@ -136,7 +136,7 @@ describe('a probe', () => {
     await unkind.close();
   });
 
-  it('that is cancelled closes its connection and says nothing', async () => {
+  it('that is cancelled closes its connection and reports nothing', async () => {
     const connections: Socket[] = [];
     const server = await TcpServer.listen((socket) => connections.push(socket.resume()));
     const said: unknown[] = [];
@@ -158,7 +158,7 @@ it('the same reason is reported once a minute', () => {
 });
 
 describe('a shared lookup', () => {
-  it('answers everybody who asks for a name while it is being looked up, and looks it up again afterwards', () => {
+  it('answers every caller that asks for a name while it is being looked up, and looks it up again afterwards', () => {
     const answers: ((error: null, address: string, family: number) => void)[] = [];
     const lookUp = sharing((_name, _options, answer) => answers.push(answer));
     const heard: unknown[] = [];

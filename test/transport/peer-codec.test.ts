@@ -79,7 +79,7 @@ describe('a batch of a later version', () => {
     return Buffer.concat([known, unknown.finish(), encode({ type: 'timeout-now', from, to, term: 5 })]);
   }
 
-  it('loses only the messages of an unknown kind, and says how many', () => {
+  it('loses only the messages of an unknown kind, and reports how many', () => {
     const { messages, unknownKinds } = decodeBatch(batchWithUnknownKind());
     expect(messages).toStrictEqual([
       { type: 'timeout-now', from, to, term: 4 },

@@ -91,7 +91,7 @@ describeInBrowser('the actions on an instance', () => {
     expect(await page.evaluate('document.activeElement.closest("main") !== null')).toBe(true);
   });
 
-  it('say so if the instance was removed during the confirmation', async () => {
+  it('show a notice if the instance was removed during the confirmation', async () => {
     await using registry = await startWith(fleet.slice(0, 1));
     await using page = await openUi(registry.url, { path });
     await button(page, 'Drain billing-1').click();

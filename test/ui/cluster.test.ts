@@ -96,7 +96,7 @@ describeInBrowser('the page of the cluster', () => {
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
   });
 
-  it('says that the member was removed from the cluster, and not that there is no leader', async () => {
+  it('reports that the member was removed from the cluster, and not that there is no leader', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url);
     // Playwright cannot change responses to a shared worker.
@@ -122,7 +122,7 @@ describeInBrowser('the page of the cluster', () => {
     await page.getByRole('heading', { name: /^Last [1-9]/ }).waitFor();
   });
 
-  it('says that writes fail if too few disks respond, and not that all instances are up', async () => {
+  it('reports that writes fail if too few disks respond, and not that all instances are up', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     await using page = await openUi(registry.url);
     await page.addInitScript('delete globalThis.SharedWorker');

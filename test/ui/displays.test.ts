@@ -95,7 +95,7 @@ describeInBrowser('the web UI with forced colours, on paper and with text from r
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(320);
   });
 
-  it('leaves room for the text of a search at 200 % zoom, also without a leader, and tells screen readers of the connection', async () => {
+  it('leaves room for the text of a search at 200 % zoom, also without a leader, and announces the connection to screen readers', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url);
     await page.setViewportSize({ width: 721, height: 450 });

@@ -273,7 +273,7 @@ it('reads the services of a large registry on a slow connection, although a resp
   page.show();
 });
 
-it('does not say that no member responds while all responses are slow', async () => {
+it('does not report that no member responds while all responses are slow', async () => {
   const cluster = { leader: 'node-1', revision: 1, delayMs: 0 };
   const feed = await startFeed(({ path }) => {
     return path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1), afterMs: cluster.delayMs };
@@ -308,7 +308,7 @@ it('keeps what a page shows while a proxy rejects a request, and reads it again 
   page.show();
 });
 
-it('is lost after two failed requests, not after one, and says if a login has expired', async () => {
+it('is lost after two failed requests, not after one, and reports when a login has expired', async () => {
   const cluster: Cluster = { leader: 'node-1', revision: 1 };
   const feed = await startFeed(() => 'hang', cluster);
   const page = openPage(feed);

@@ -35,7 +35,7 @@ describeInBrowser('an incident on all pages', () => {
     await page.locator('.sheet path.down[d^=M]').waitFor({ state: 'attached' });
   });
 
-  it('says that a needed service has crashed, and not only that it is missing', async () => {
+  it('reports that a needed service has crashed, and not only that it is missing', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     await using registry = await startWith([...billing, ...silent.map((each) => ({ ...each, ttl }))]);
     await registry.advance(120_000);
@@ -43,7 +43,7 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByText(/^down: 0 of \d instances are serving/).waitFor();
   });
 
-  it('says on the page of a service that its dependency is down, as the overview does', async () => {
+  it('reports on the page of a service that its dependency is down, as the overview does', async () => {
     await using registry = await startWith([...billing, ...silent]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
@@ -54,7 +54,7 @@ describeInBrowser('an incident on all pages', () => {
     await fact.waitFor({ state: 'detached' });
   });
 
-  it('says that a failed service is needed by one that has expired, as the overview does', async () => {
+  it('reports that a failed service is needed by one that has expired, as the overview does', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
     await using registry = await startWith([...billing.map((each) => ({ ...each, ttl })), ...silent]);
     await registry.advance(120_000);
@@ -66,7 +66,7 @@ describeInBrowser('an incident on all pages', () => {
     await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
   });
 
-  it('says that a healthy service is needed by one that has expired, as the graph does', async () => {
+  it('reports that a healthy service is needed by one that has expired, as the graph does', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
     const shop = instancesOf('shop', 1, { metadata: { dependencies: ['billing'] } });
     const crashed = billing.map((each) => ({ ...each, ttl }));
@@ -201,7 +201,7 @@ describeInBrowser('an incident on all pages', () => {
     expect(await page.getByText('region eu-2').count()).toBe(0);
   });
 
-  it('tells screen readers of no change in a chart that has none', async () => {
+  it('announces no change to screen readers in a chart that has none', async () => {
     await using registry = await startWith(billing);
     await using page = await openUi(registry.url, { path: '/timeline?name=other' });
     expect(await page.locator('.history-chart .spoken').textContent()).toContain('At most 0 changes');

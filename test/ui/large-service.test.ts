@@ -10,7 +10,7 @@ const countComparisons = `{
 }`;
 
 describeInBrowser('the page of a large service', () => {
-  it('does not sort all instances anew when one of them changes', async () => {
+  it('does not sort all instances again when one of them changes', async () => {
     const instances = instancesOf('web', 200).map((each, i) => ({ ...each, id: `web-${(i * 7_919) % 10_007}` }));
     await using registry = await startWith(instances);
     await using page = await openUi(registry.url, { path: '/services/web' });

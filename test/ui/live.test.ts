@@ -146,7 +146,7 @@ describeInBrowser('what a page shows', () => {
     await page.getByText('Connect this device to the network.').waitFor();
   });
 
-  it('says nothing about a revision or an instance that was not read yet', async () => {
+  it('shows nothing about a revision or an instance that was not read yet', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     await registry.deregister({ name: 'billing', id: 'billing-1' });
     const { changes } = (await registry.calls.history({ services: ['billing'] })).value;

@@ -4,7 +4,7 @@ import { describeInBrowser, expectAccessible, headline, openUi } from './browser
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 
 describeInBrowser('locks and leaders in the web UI', () => {
-  it("mark a service's leader, explain its change, and say when no instance leads", async () => {
+  it("mark a service's leader, explain its change, and show when no instance leads", async () => {
     await using registry = await startWith([]);
     for (const instance of instancesOf('billing', 2)) await registry.register({ ...instance, candidate: true });
     const drain = (id: string) => registry.setMaintenance({ name: 'billing', id, draining: true });

@@ -3,7 +3,7 @@ import { describeInBrowser, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
 describeInBrowser('a service that is not among the worst 100 problems', () => {
-  it('has no countdown, because the registry does not say when its instance is removed', async () => {
+  it('has no countdown, because the registry does not report when its instance is removed', async () => {
     const ttl = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
     const instances = Array.from({ length: 101 }, (_, i) => instancesOf(`s-${i}`, 1)).flat();
     await using registry = await startWith(instances.map((instance) => ({ ...instance, ttl })));

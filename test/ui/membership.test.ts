@@ -60,7 +60,7 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
-  it('does not say that all is well at a member that has missed an outage', async () => {
+  it('does not claim that all is well at a member that has missed an outage', async () => {
     const cluster = await startCluster({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' } });
     try {
       await cluster.kill(2);

@@ -124,7 +124,7 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
-  it('shows the watchers of all members, and says if some members did not respond', async () => {
+  it('shows the watchers of all members, and warns if some members did not respond', async () => {
     const cluster = await startCluster();
     const watching = new AbortController();
     try {
@@ -167,7 +167,7 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
-  it('says on every page what a member without data waits for, and shows the page afterwards', async () => {
+  it('shows on every page what a member without data waits for, and shows the page afterwards', async () => {
     const cluster = await startCluster({ manual: true });
     try {
       cluster.startMember(0);

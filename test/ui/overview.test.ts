@@ -187,7 +187,7 @@ describeInBrowser('the overview', () => {
     expect(await page.locator('.strip span.warn').allTextContents()).toEqual(['web']);
   });
 
-  it('leads to the cluster if a member of the registry sends no heartbeat, and does not say that it is removed', async () => {
+  it('leads to the cluster if a member of the registry sends no heartbeat, and does not claim that it is removed', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     const overview = await registry.overview();
     const removal_at = new Date(Date.parse(overview.at) + 600_000).toISOString();
@@ -276,7 +276,7 @@ describeInBrowser('the overview', () => {
     await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
 
-  it('does not say that an instance is removed soon that is gone already', async () => {
+  it('does not report that an instance is removed soon that is gone already', async () => {
     const ttl = { heartbeat_interval: 5, unhealthy_after: 10, remove_after: 20 };
     const leases = [ttl, { ...ttl, remove_after: 3_000 }];
     await using registry = await startWith(
@@ -335,7 +335,7 @@ describeInBrowser('the overview', () => {
     await page.getByText('At risk: web.').waitFor();
   });
 
-  it('says that a service breaks others if it fails after each start and none of its instances is left', async () => {
+  it('reports that a service breaks others if it fails after each start and none of its instances is left', async () => {
     await using registry = await startWith(instancesOf('web', 1, { metadata: { dependencies: ['jobs'] } }));
     for (let i = 0; i < 3; i++) {
       await registry.advance(20_000);
@@ -478,7 +478,7 @@ describeInBrowser('the overview', () => {
     expect(await problems.boundingBox()).toEqual(before);
   });
 
-  it('tells the past on a phone that no member responds to, and the notice fits', async () => {
+  it('uses the past tense on a phone that no member responds to, and the notice fits', async () => {
     await using registry = await startTestRegistry();
     using client = new ManifestClient(registry.url);
     const ttl = { ...patient, unhealthy_after: 30 };
@@ -535,7 +535,7 @@ describeInBrowser('the overview', () => {
     }
   });
 
-  it('does not say that a registry is new that has older changes on disk', async () => {
+  it('does not claim that a registry is new that has older changes on disk', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url);
     await page.getByText('This registry began').waitFor();

@@ -51,7 +51,7 @@ describeInBrowser('the search', () => {
     expect(await page.getByRole('combobox', { name: 'Search' }).inputValue()).toBe('gate');
   });
 
-  it('tells screen readers which result is selected, and shows it at 400 % zoom', async () => {
+  it('announces the selected result to screen readers, and shows it at 400 % zoom', async () => {
     await using registry = await startWith(instancesOf('mail', 12));
     await using page = await openUi(registry.url);
     await page.setViewportSize({ width: 320, height: 256 });
@@ -113,7 +113,7 @@ describeInBrowser('the search', () => {
     }
   });
 
-  it('says that it does not search environments', async () => {
+  it('explains that it does not search environments', async () => {
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { environment: 'staging' } }));
     await using page = await openUi(registry.url);
     await page.getByRole('combobox', { name: 'Search' }).fill('staging');

@@ -123,7 +123,7 @@ describeInBrowser('the page of a service', () => {
     await title.waitFor({ state: 'hidden' });
   });
 
-  it('says how many tags it does not show', async () => {
+  it('shows how many tags it does not show', async () => {
     const tags = Array.from({ length: 25 }, (_, i) => `tag-${i + 10}`);
     await using registry = await startWith(instancesOf('billing', 1, { metadata: { tags } }));
     await using page = await openUi(registry.url, { path: '/services/billing' });
@@ -206,7 +206,7 @@ describeInBrowser('the page of a service', () => {
     expect(await cell.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
   });
 
-  it('says which instances keep failing, and which version they have, also on a phone', async () => {
+  it('shows which instances keep failing, and which version they have, also on a phone', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     const failing = instancesOf('billing', 3, { version: '1.1.0' }).slice(2);
     for (let start = 0; start < 4; start++) {
@@ -313,7 +313,7 @@ describeInBrowser('the page of a service', () => {
     await expectAccessible(page);
   });
 
-  it('shows the end of each ID, which tells instances apart, on windows of all widths', async () => {
+  it('shows the end of each ID, which distinguishes instances, on windows of all widths', async () => {
     const ids = ['a1b2c3d4', 'a1b2c3e5'].map((end) => `orchestrator-${end}`);
     const interfaces = { REST: 'http://10.0.0.1:9000' };
     await using registry = await startWith(
@@ -330,7 +330,7 @@ describeInBrowser('the page of a service', () => {
     }
   });
 
-  it('says what happened to an instance that a link names and that is gone', async () => {
+  it('shows what happened to an instance that a link names and that is gone', async () => {
     const short = { ...late, ttl: { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 } };
     await using registry = await startWith([...fleet, short]);
     await registry.deregister({ name: 'billing', id: 'billing-2' });
@@ -479,7 +479,7 @@ describeInBrowser('the page of a service', () => {
     await page.getByRole('button', { name: 'Could not copy the curl program' }).waitFor();
   });
 
-  it('says who needs a service that is not registered', async () => {
+  it('shows who needs a service that is not registered', async () => {
     // Also if the overview has no details of it.
     const missing = Array.from({ length: 100 }, (_, i) => `missing-${i}`);
     const others = [0, 50].map((i) => ({ dependencies: missing.slice(i, i + 50) }));
@@ -501,7 +501,7 @@ describeInBrowser('the page of a service', () => {
     await page.getByText('Last seen: web-1 at 10.0.0.1:9000, version 1.0.0').waitFor();
   });
 
-  it('leads from a service that is gone to its owner and to the one that it needed, and says when and where it was alive', async () => {
+  it('leads from a service that is gone to its owner and to the one that it needed, and shows when and where it was alive', async () => {
     const ledger = {
       ...late,
       name: 'ledger',

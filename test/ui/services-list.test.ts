@@ -36,7 +36,7 @@ describeInBrowser('the list of services', () => {
     expect(await page.locator('.tools .warn').count()).toBe(0);
   });
 
-  it('says which services "Needed by" counts', async () => {
+  it('explains which services "Needed by" counts', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url, { path: '/services' });
     const title = await page.getByRole('columnheader', { name: 'Needed by' }).getAttribute('title');

@@ -295,14 +295,14 @@ describeInBrowser('the services page', () => {
     await expectNames(page, 'pdf', 'gateway', 'billing', 'mail');
   });
 
-  it('does not say that services may match a filter that is rejected', async () => {
+  it('does not claim that services may match a filter that is rejected', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services?environment=qa' });
     await page.getByRole('alert').getByText('environment must be').waitFor();
     expect(await page.getByText('may match').count()).toBe(0);
   });
 
-  it('tells services apart whose long names differ at the end', async () => {
+  it('distinguishes services whose long names differ at the end', async () => {
     const names = ['reader', 'writer'].map((end) => `customer-notification-preferences-${end}`);
     await using registry = await startWith(names.flatMap((name) => instancesOf(name, 1)));
     for (const size of ['desktop', 'phone'] as const) {
@@ -317,7 +317,7 @@ describeInBrowser('the services page', () => {
     }
   });
 
-  it('tells versions apart that differ at the end, also on the page of the service', async () => {
+  it('distinguishes versions that differ at the end, also on the page of the service', async () => {
     const versions = ['a1b2c3d', '9f8e7d6'].map((end) => `1.14.0-main.20261224.${end}`);
     await using registry = await startWith(versions.flatMap((version, i) => instancesOf('mail', 3 - i, { version })));
     for (const path of ['/services', '/services/mail']) {
@@ -332,7 +332,7 @@ describeInBrowser('the services page', () => {
     }
   });
 
-  it('says that nothing is registered, or that nothing matches', async () => {
+  it('shows that nothing is registered, or that nothing matches', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url, { path: '/services?name=web' });
     await page.getByRole('heading', { name: 'No services are registered' }).waitFor();
@@ -439,7 +439,7 @@ describeInBrowser('the services page', () => {
     expect(hidden).toEqual([]);
   });
 
-  it('does not say that no services match while they are loaded', async () => {
+  it('does not claim that no services match while they are loaded', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 3_600 };
     await using registry = await startWith(instancesOf('web', 1).map((web) => ({ ...web, ttl })));
     await registry.advance(30_000);

@@ -119,7 +119,7 @@ describeInBrowser('the web UI', () => {
     expect(page.errors.filter((error) => !error.startsWith('Failed to load resource'))).toEqual([]);
   });
 
-  it('says that a page could not be loaded, and loads it on request', async () => {
+  it('reports that a page could not be loaded, and loads it on request', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url);
     await page.route('**/assets/cluster-page-*', (route) => route.abort());

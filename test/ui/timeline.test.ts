@@ -21,7 +21,7 @@ function instanceOf(name: string, number: number, unhealthy_after = 1_800) {
 const patience = { timeout: 60_000 };
 
 describeInBrowser('the timeline', () => {
-  it('says that a revision after the latest one does not exist', async () => {
+  it('reports that a revision after the latest one does not exist', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     await using page = await openUi(registry.url, { path: '/timeline/999999999999999' });
     await page.getByRole('heading', { name: 'Revision 999999999999999 does not exist' }).waitFor();
@@ -36,7 +36,7 @@ describeInBrowser('the timeline', () => {
     expect(await page.locator('.change.selected').count()).toBe(1);
   });
 
-  it('says how many of the instances of a service changed, also after it has grown', async () => {
+  it('shows how many of the instances of a service changed, also after it has grown', async () => {
     await using registry = await startWith(instancesOf('gateway', 8));
     for (const instance of instancesOf('gateway', 5, { version: '2.0.0' })) await registry.register(instance);
     await registry.register(instanceOf('gateway', 9));
@@ -237,7 +237,7 @@ describeInBrowser('the timeline', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('says in the headline what a link has filtered', async () => {
+  it('shows in the headline what a link has filtered', async () => {
     await using page = await openUi(registry.url, { path: '/timeline?service=billing', size: 'phone' });
     const { total } = await history('?service=billing');
     await page.getByRole('heading', { name: `${total} changes of billing in` }).waitFor();

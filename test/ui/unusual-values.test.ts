@@ -64,7 +64,7 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     await page.getByText('This page cannot filter by dependency.').waitFor();
   });
 
-  it('says that it uses only the last value of a repeated filter', async () => {
+  it('explains that it uses only the last value of a repeated filter', async () => {
     await using registry = await startWith([...instancesOf('billing', 1), ...instancesOf('mail', 1)]);
     await using page = await openUi(registry.url, { path: '/timeline?service=billing&service=Mail' });
     await page.getByRole('heading', { name: '1 change of mail' }).waitFor();
@@ -107,7 +107,7 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     expect(new URL(headers.get('location') ?? '', typed).href).toBe(`${registry.url}/ui/#/${path}`);
   });
 
-  it('says that the programs of a service with several environments use all of them', async () => {
+  it('explains that the programs of a service with several environments use all of them', async () => {
     await using registry = await startWith(instancesOf('mail', 2, { metadata: { environment: 'production' } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
     await using page = await openUi(registry.url, { path: '/services/mail' });

@@ -22,7 +22,7 @@ function reloadWithStatus(page: Page, change: (status: ClusterStatus) => object)
 }
 
 describeInBrowser('a cluster whose members all respond', () => {
-  it('says in the headline and to screen readers that it needs attention', async () => {
+  it('reports in the headline and to screen readers that it needs attention', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url);
     await reloadWithStatus(page, (status) => ({ ...status, advice: 'node-1 cannot save backups.' }));
@@ -35,7 +35,7 @@ describeInBrowser('a cluster whose members all respond', () => {
     await page.locator('.cluster h1 .warn', { hasText: 'The cluster needs attention.' }).waitFor();
   });
 
-  it('does not speak of an election again on the next page, when it has had no leader for long', async () => {
+  it('does not mention an election again on the next page, when it has had no leader for long', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url);
     await reloadWithStatus(page, (status) => ({ ...status, leader: null }));

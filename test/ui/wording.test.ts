@@ -53,7 +53,7 @@ it.each([
   ['unhealthy', { status: 'unhealthy' }],
   ['in maintenance', { draining: true, maintenance: true }],
   ['drained and silent', { status: 'unhealthy', draining: true, checks: [{ id: 'serfHealth', status: 'critical' }] }],
-])('says that a node is %s', (text, fields) => {
+])('reports that a node is %s', (text, fields) => {
   expect(shownNodes([hosted(agentService, 'h1', fields), hosted('web', 'h1')], {})).toMatchObject([{ text }]);
 });
 

@@ -39,7 +39,7 @@ test('counts services and instances, and finds no problem if all are up', () => 
   });
 });
 
-test('says since when it knows the failures, until its history covers an hour', () => {
+test('reports since when it knows the failures, until its history covers an hour', () => {
   machine.register('web', 'a');
   const { state } = machine;
   const since = (agoMs: number) => {

@@ -52,7 +52,7 @@ beforeAll(async () => {
 
 afterAll(() => running.stop());
 
-test.each(environments)('ready and why say whether a client in %s gets a working instance', async (environment) => {
+test.each(environments)('ready and why report whether a client in %s gets a working instance', async (environment) => {
   using client = new ManifestClient(running.url, { environment });
   const outcomes = new Set<string>();
   for (const { name } of combinations) {

@@ -22,7 +22,7 @@ function dryRun(...args: string[]): ReturnType<typeof run> {
   return run(['agent', '--config-dir', directory, '--dry-run', ...args]);
 }
 
-test('a dry run says what each container would register, and why one would not', async () => {
+test('a dry run reports what each container would register, and why one would not', async () => {
   const { code, out } = await dryRun('--containers', (await serveEngine(containers)).address, '--container-variables');
   expect(code).toBe(1);
   expect(out.slice(out.indexOf('Container '), -1).split('\n')).toEqual([

@@ -184,7 +184,7 @@ describe('the reason for the end of a container', () => {
   });
 });
 
-describe('why says only what is known about a container that', () => {
+describe('why reports only what is known about a container that', () => {
   test.each<[string, (engine: ScriptedEngine, name: string) => unknown, RegExp]>([
     ['was stopped', (engine, name) => engine.die(name, 143), /was stopped by SIGTERM\./],
     ['has finished', (engine, name) => engine.die(name, 0), /ended with exit code 0\./],

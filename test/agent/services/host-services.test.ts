@@ -359,7 +359,7 @@ describe("the agent's API", () => {
     expect(await host.get('services')).toEqual({});
   });
 
-  test('says so if a change cannot be stored', async () => {
+  test('returns an error if a change cannot be stored', async () => {
     const host = await new TestHost(null).start();
     mkdirSync(join(host.directory.path, 'services.json.new'));
     const { status, body } = await host.send('PUT', 'service/register', web);

@@ -65,7 +65,7 @@ async function start(operator: Partial<OperatorService> = {}) {
   return { notes, queries, lines, url: rest.url, client, ask };
 }
 
-test('every admin operation of REST and gRPC leaves one entry and one log line, whoever calls', async () => {
+test('every admin operation of REST and gRPC leaves one entry and one log line, for any caller', async () => {
   const { notes, lines, client, ask } = await start();
   const calls = [
     ...endpoints.map((each) => ({

@@ -48,7 +48,7 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
   });
 
   test.each([{ name: 'billing' }, { environment: 'production' }, { environment: undefined }, { id: 'production' }])(
-    'the token cannot speak for a caller with %o',
+    'the token cannot report for a caller with %o',
     async (other) => {
       await expect(send({ caller: { ...caller, ...other }, instances: [failed()] })).rejects.toMatchObject({
         code: 'forbidden',

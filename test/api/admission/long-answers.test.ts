@@ -74,7 +74,7 @@ test('unread responses count as held memory, and do not delay the responses to o
   for (const socket of unread) socket.destroy();
 });
 
-test('a page says how long it is', async () => {
+test('a page reports how long it is', async () => {
   const { url } = await started(startInside);
   const response = await fetch(`${url}/v1/services?limit=1000`, { headers: { 'accept-encoding': 'identity' } });
   const text = await response.arrayBuffer();

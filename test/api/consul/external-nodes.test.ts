@@ -129,7 +129,7 @@ test('a host agent takes over the name of an external node, and the catalog cann
   expect(await read('catalog/nodes')).toMatchObject([{ Address: host.node.address }]);
 });
 
-test('a host agent is not told of the external services of its node, which it would remove as strays', async () => {
+test('a host agent does not receive the external services of its node, which it would remove as strays', async () => {
   const { write, put, read } = await start();
   await write(node, service('legacy'));
   await put('agent/hosted', host, { ...host, service: { Name: 'web' } });

@@ -32,14 +32,14 @@ async function headOf(token: string | null, path: string) {
   return { statusCode, index: headers['x-consul-index'], filtered: headers['x-consul-results-filtered-by-acls'] };
 }
 
-test('a read omits the keys of other prefixes, and says so', async () => {
+test('a read omits the keys of other prefixes, and marks the result as filtered', async () => {
   expect((await member.ask(writer, 'GET', '/v1/kv/?keys')).body).toEqual(['app/a', 'shared/a']);
   expect((await member.ask(reader, 'GET', '/v1/kv/?keys&separator=/')).body).toEqual(['app/']);
   expect(await headOf(reader, 'app?recurse')).toMatchObject({ statusCode: 200, filtered: 'true' });
   expect(await headOf(reader, 'app/?recurse')).toMatchObject({ statusCode: 200, filtered: undefined });
 });
 
-test('a caller without rights on keys cannot tell which keys exist, and cannot write', async () => {
+test('a caller without rights on keys cannot find out which keys exist, and cannot write', async () => {
   for (const token of [null, ofServices, 'the-shared-token-of-all-services']) {
     const absent = await headOf(token, 'absent');
     expect(absent).toMatchObject({ statusCode: 404, filtered: 'true' });

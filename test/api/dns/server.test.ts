@@ -34,7 +34,7 @@ describe('the size of a response', () => {
     ['that announces too little', [edns({ udpPayloadSize: 100 })], 512],
     ['that announces 800', [edns({ udpPayloadSize: 800 })], 800],
     ['that announces 4,096', [edns()], 1_232],
-  ])('over UDP to a client %s is limited, and TC says so', async (_, additionals, limit) => {
+  ])('over UDP to a client %s is limited, and the TC flag shows truncation', async (_, additionals, limit) => {
     for (const type of ['A', 'SRV']) {
       const packet = await dns.send([queryOf(large, type, { additionals })]);
       expect(packet.length).toBeLessThanOrEqual(limit);
@@ -195,12 +195,12 @@ describe('a member that cannot know the instances', () => {
     return alone;
   }
 
-  test('says SERVFAIL before its cluster is founded, and does not wait as long as for other requests', async () => {
+  test('returns SERVFAIL before its cluster is founded, and does not wait as long as for other requests', async () => {
     const alone = await serve(new MemoryCluster({ leaderWaitMs: 600_000, requestTimeoutMs: 600_000 }, systemClock));
     expect(await alone.ask(small)).toMatchObject({ rcode: 'SERVFAIL', flag_aa: false, authorities: [] });
   });
 
-  test('says SERVFAIL after a restart, until it has caught up', async () => {
+  test('returns SERVFAIL after a restart, until it has caught up', async () => {
     const cluster = new MemoryCluster();
     await cluster.start();
     await cluster.leader();

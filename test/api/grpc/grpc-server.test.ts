@@ -266,7 +266,7 @@ describe('gRPC refuses', () => {
     });
   });
 
-  test('text that is no UTF-8, and names that it is not told', async () => {
+  test('text that is not UTF-8, and a request without a name', async () => {
     // Field 1, the name, of two bytes; and field 99, which nobody knows.
     const badText = await raw.call(`${registry}/Register`, Buffer.from([0x0a, 0x02, 0xff, 0xfe]));
     expect(badText).toMatchObject({ error: { code: 'validation_error', field: 'name' } });
@@ -405,7 +405,7 @@ describe('under too many calls', () => {
 describe('beside its own services', () => {
   eachWith();
 
-  test('the server describes itself to those who ask by reflection', async () => {
+  test('the server describes itself through reflection', async () => {
     const reflection = raw.client.makeBidiStreamRequest(
       '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
       (request: Buffer) => request,

@@ -42,7 +42,7 @@ test('grpc.health.v1 knows the server and two services, whatever was watched', a
   });
 });
 
-test('grpc.health.v1 tells those who watch of each change, and that the server stops', async () => {
+test('grpc.health.v1 notifies watchers of each change, and of the shutdown of the server', async () => {
   const { testServer, call, watch } = await start();
   const [server, cluster] = [watch(''), watch('manifest.v1.Cluster')];
   const received = (count: number) => expect.poll(() => server, { timeout: 10_000 }).toHaveLength(count);

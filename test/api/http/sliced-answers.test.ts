@@ -143,12 +143,12 @@ const told: readonly InstanceRecord[] = [
   ...records,
 ];
 
-test('the JSON of a record is that of JSON.stringify, whatever was told of its registration before', () => {
+test('the JSON of a record is that of JSON.stringify, even if its registration was encoded before', () => {
   for (const record of told) expect(recordsJson.one(record)).toBe(JSON.stringify(record));
   for (const record of told) expect(recordsJson.next(record).toString()).toBe(`,${JSON.stringify(record)}`);
 });
 
-test('the bytes of a record say the same as its message, whatever was told of its registration before', () => {
+test('the bytes of a record decode like its message, even if its registration was encoded before', () => {
   const message = messageOf<object>('manifest.v1.Instance');
   for (const record of told) {
     expect(message.deserialize(Buffer.from(recordBytes(record)))).toEqual(
@@ -157,7 +157,7 @@ test('the bytes of a record say the same as its message, whatever was told of it
   }
 });
 
-test('a registration is encoded once, however often it is told', () => {
+test('a registration is encoded once, however often it is sent', () => {
   const make = vi.fn((registration: Registration) => registration.id);
   const memory = new RegistrationMemory(make);
   for (const record of [odd, { ...odd, status: 'up' } as const, odd]) expect(memory.of(record)).toBe('odd-1');

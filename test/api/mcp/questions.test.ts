@@ -96,20 +96,20 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     ]);
   });
 
-  test('who translates, while that service is down?', async () => {
+  test('which service translates, while that service is down?', async () => {
     expect(await ask('find_capability', { task: 'translate a text' })).toMatchObject({
       services: [{ service: 'glossary' }],
       down: [{ service: 'polyglot', status: 'unhealthy', owner: 'team-content' }],
     });
   });
 
-  test('who scans, after the last instance has crashed?', async () => {
+  test('which service scans, after the last instance has crashed?', async () => {
     expect((await ask('find_capability', { task: 'scan for viruses' })).down).toMatchObject([
       { service: 'scanner', status: 'down', reason: 'exit code 3' },
     ]);
   });
 
-  test('who refunds?', async () => {
+  test('which service refunds?', async () => {
     const { services, down } = await ask('find_capability', { task: 'refund a payment' });
     expect([services[0].version, down]).toEqual(['1.4.0', undefined]);
     expect(await ask('wait_for', { service: 'billing' })).toMatchObject({ version: '1.4.0' });

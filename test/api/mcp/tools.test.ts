@@ -114,7 +114,7 @@ test.each([
   ['why', { service: 'billing', at: 'yesterday' }, /at must be an age/],
   ['list_services', { status: 'broken' }, /one of up, down/],
   ['list_services', { cursor: 'next' }, /cursor of a response/],
-])('an error of %s says what to try next', async (tool, input, advice) => {
+])('an error of %s suggests what to try next', async (tool, input, advice) => {
   const result = await (await connect()).ask(tool, input);
   expect(result.isError).toBe(true);
   expect(JSON.stringify(result)).toMatch(advice);

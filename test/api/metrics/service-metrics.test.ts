@@ -122,7 +122,7 @@ test('a member requires the right to read, and reports its last state and its ag
   expect(await scrape()).toContain('{service="mail",environment="production",state="serving"} 1');
 });
 
-test('a gateway says that only members have these metrics', async () => {
+test('a gateway reports that only members have these metrics', async () => {
   const gateway = await startInFront();
   cleanups.push(() => gateway.close());
   const response = await fetch(`${gateway.url}/v1/metrics/services`);

@@ -89,7 +89,7 @@ describe.each([
     });
   });
 
-  test('what breaks when a service stops is told of one that is missing already, too', async () => {
+  test('the dependents of a service are also returned if it is already missing', async () => {
     expect((await get('/v1/services/cache/dependents?transitive=true')).body).toMatchObject({
       name: 'cache',
       status: 'missing',

@@ -267,7 +267,7 @@ describe('names every error', () => {
     }
   });
 
-  test('with what it tells beside its message', async () => {
+  test('with the fields that it has beside its message', async () => {
     await ask(register);
     await ask({ ...register, json: registrationWith({ metadata: { dependencies: ['missing-one'] } }) });
     await ask({ method: 'PUT', path: `${instance}/heartbeat`, json: { lease_id: 9 } });

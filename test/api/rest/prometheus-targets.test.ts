@@ -37,7 +37,7 @@ describe('an instance as a target', () => {
     __scheme__: 'http',
   };
 
-  test('has the host and port of its REST interface, and says which instance it is', () => {
+  test('has the host and port of its REST interface, and shows which instance it is', () => {
     expect(targetOf(record)).toEqual({ targets: ['10.0.0.7:9000'], labels: always });
   });
 
@@ -67,7 +67,7 @@ describe('an instance as a target', () => {
     expect(labelsFor({ tags: [] })).toEqual(always);
   });
 
-  test('has what else can be said in a label, under names that Prometheus takes', () => {
+  test('has its other attributes as labels, under names that Prometheus accepts', () => {
     const metadata: Metadata = {
       description: 'Invoices',
       dependencies: ['orchestrator', 'ledger'],
@@ -104,7 +104,7 @@ describe('an instance as a target', () => {
     }
   });
 
-  test('is scraped as its metadata says, where that makes sense', () => {
+  test('is scraped as its metadata specifies, where that makes sense', () => {
     expect(labelsFor({ metrics_path: '/internal/metrics', metrics_scheme: 'https' })).toMatchObject({
       __metrics_path__: '/internal/metrics',
       __scheme__: 'https',
@@ -246,7 +246,7 @@ describe.each([
   };
   const idsIn = (body: unknown) => (body as TargetGroup[]).map(({ labels }) => labels.__meta_manifest_instance_id);
 
-  test('and is told of every instance with a REST interface, as the list would show them', async () => {
+  test('and receives every instance with a REST interface, as the list would show them', async () => {
     await register({ metadata: { tags: ['core'] } });
     await register({ id: 'b-2', interfaces: { CLI: 'bill' } });
     await register({ id: 'b-3', interfaces: { REST: 'http://h:1', gRPC: 'h:2' } });
@@ -280,7 +280,7 @@ describe.each([
     expect(idsIn((await ask('', { 'if-none-match': headers.etag ?? '' })).body)).toEqual(['billing-1', 'billing-2']);
   });
 
-  test('and is never told of nobody by a registry that cannot know', async () => {
+  test('and receives 503 instead of an empty list from an unavailable registry', async () => {
     await register();
     testServer.fake.failure = new RegistryError('service_unavailable', 'No leader.', { retryAfterSeconds: 1 });
     expect((await ask()).status).toBe(503);

@@ -11,7 +11,7 @@ test.each([
   { from: 2, first: { type: 'compacted', revision: 5 }, isTold: false },
   { from: 5, first: { type: 'progress', revision: 5 }, isTold: false },
 ] as const)(
-  'a watch from $from that begins with $first.type at 5 is told why: $isTold',
+  'a watch from $from that begins with $first.type at 5 receives the reason: $isTold',
   async ({ from, first, isTold }) => {
     const server = await startInside();
     const events: readonly WatchEvent[] = [first, { type: 'synced', revision: 5 }];

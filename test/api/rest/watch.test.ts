@@ -90,7 +90,7 @@ describe.each([
     ]);
   });
 
-  test('asks for what the query says', async () => {
+  test('requests what the query specifies', async () => {
     const query =
       'service=web&name=we&tag=a&tag=b&status=down&environment=production&dependency=db&interface=REST&from=4';
     await openEvents(`${server.url}/v1/watch?${query}&consistency=stale`, end.now.signal);
@@ -107,7 +107,7 @@ describe.each([
     expect(fake.seen.at(-1)).toMatchObject({ consistency: 'stale', client: '127.0.0.1' });
   });
 
-  test('resumes after Last-Event-ID, whatever the address still says', async () => {
+  test('resumes after Last-Event-ID, which overrides the URL', async () => {
     await openEvents(`${server.url}/v1/watch?from=4&initial=true`, end.now.signal, { 'last-event-id': '17' });
     expect(fake.watches.at(-1)).toMatchObject({ from: 17 });
   });
@@ -229,7 +229,7 @@ describe('a watch over gRPC', () => {
     expect(second.watches).toMatchObject([{ services: ['web'], from: 8 }]);
   });
 
-  test('begins the present state anew when it was cut short, and says so', async () => {
+  test('restarts the present state when it was cut short, and reports the restart', async () => {
     const [first, second] = [new FakeRegistry(), new FakeRegistry()];
     first.watched = [{ type: 'current', record }];
     second.watched = [
@@ -255,7 +255,7 @@ describe('a watch over gRPC', () => {
     await expect(client.watch({}, { timeoutMs: 300 }).next()).rejects.toMatchObject({ code: 'service_unavailable' });
   });
 
-  test('ends in silence when its watcher says so', async () => {
+  test('ends without an error when its watcher aborts it', async () => {
     const fake = new FakeRegistry();
     const { address } = await begin(fake);
     for await (const _ of clientOf(address).watch({}, { signal: end.now.signal })) end.now.abort();

@@ -160,7 +160,7 @@ for name in sys.argv[2:]:
   expect(out.trim().split(/\s+/)).toEqual(spellings.map(([, long]) => long));
 });
 
-test("Manifest's own entry points refuse a further name, and say how to model it", async () => {
+test("Manifest's own entry points refuse a further name, and explain how to model it", async () => {
   const advice = 'and add a tag';
   for (const response of [
     await send('POST', 'services', bodyOf('web', 'qa')),

@@ -40,7 +40,7 @@ test.each(['listener', 'cluster'] as const)('a %s response has all names, and an
   expect(await stream.end()).toMatchObject({ code: status.OK, responses: 0 });
 });
 
-test('an assignment is sent when its content changes, and when the client asks for it anew', async () => {
+test('an assignment is sent when its content changes, and when the client asks for it again', async () => {
   await add('one', 1);
   const stream = (await serve()).open().ask('assignment', ['one']);
   expect(await stream.nextPorts()).toEqual({ one: [[1]] });

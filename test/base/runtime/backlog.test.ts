@@ -208,7 +208,7 @@ describe('a leader', () => {
     expect(advice()).toBeNull();
   });
 
-  test('runs the lease clock as fast as the slowest member earns time, and says since when', () => {
+  test('runs the lease clock as fast as the slowest member earns time, and reports since when', () => {
     follow(59_000, 0.5);
     expect(world.statusOf('one')).toBe('up');
     expect(world.keeper.report?.speed).toBe(0.5);
@@ -231,7 +231,7 @@ describe('a leader', () => {
     expect(world.untilChange('one').afterMs).toBeLessThan(31_000);
   });
 
-  test('holds expiry for a whole period after a lost heartbeat, and says since when', () => {
+  test('holds expiry for a whole period after a lost heartbeat, and reports since when', () => {
     follow(20_000, 1);
     backlog.lost();
     follow(29_900, 1);

@@ -18,7 +18,7 @@ function journalOfThree(): DevJournal {
 const texts = (lines: readonly { readonly text: string }[]) => lines.map(({ text }) => text);
 
 describe('the journal of a cluster', () => {
-  it('says that the cluster is ready, once, when a leader serves', () => {
+  it('reports that the cluster is ready, once, when a leader serves', () => {
     const journal = journalOfThree();
     expect(texts(journal.observed('node-1', says(null, 0), 1_100))).toEqual([]);
     expect(texts(journal.observed('node-1', says('node-2', 1), 1_900))).toEqual([]);
@@ -30,7 +30,7 @@ describe('the journal of a cluster', () => {
     expect([journal.ready, journal.leader]).toEqual([true, 'node-2']);
   });
 
-  it('does not say that the cluster is ready before the first member responds or has ended', () => {
+  it('does not report that the cluster is ready before the first member responds or has ended', () => {
     const [slow, failing] = [journalOfThree(), journalOfThree()];
     for (const journal of [slow, failing]) expect(journal.observed('node-2', says('node-2', 1), 2_000)).toEqual([]);
     expect(texts(slow.observed('node-1', says(null, 0), 3_000))).toEqual(['cluster ready: leader node-2 (2.0 s)']);
@@ -88,7 +88,7 @@ describe('the journal of a cluster', () => {
     expect(texts(journal.observed('node-1', says(null, 2), 4_000))).toEqual(['no leader']);
   });
 
-  it('tells of the death of the leader, the time without one, and the next', () => {
+  it('reports the death of the leader, the time without a leader, and the next leader', () => {
     const journal = journalOfThree();
     journal.observed('node-1', says('node-1', 1), 2_000);
     expect(texts(journal.ended('node-1', 'was ended by SIGKILL', 5_000))).toEqual([
@@ -101,13 +101,13 @@ describe('the journal of a cluster', () => {
     ]);
   });
 
-  it('tells of the death of a follower without a word on the leader', () => {
+  it('reports the death of a follower without mentioning the leader', () => {
     const journal = journalOfThree();
     journal.observed('node-1', says('node-1', 1), 2_000);
     expect(texts(journal.ended('node-2', 'ended with code 1', 3_000))).toEqual(['node-2 ended with code 1']);
   });
 
-  it('believes the greater term where two say that they lead', () => {
+  it('trusts the greater term if two members claim to lead', () => {
     const journal = journalOfThree();
     journal.observed('node-1', says('node-2', 1), 2_000);
     journal.observed('node-2', says('node-2', 1), 2_000);
@@ -116,7 +116,7 @@ describe('the journal of a cluster', () => {
     expect(texts(journal.observed('node-3', says('node-3', 3), 4_000))).toEqual(['node-3 is the leader in term 3']);
   });
 
-  it('hears nothing from a member whose process is gone', () => {
+  it('ignores a member whose process is gone', () => {
     const journal = journalOfThree();
     journal.observed('node-1', says('node-1', 1), 2_000);
     journal.ended('node-1', 'was ended by SIGKILL', 3_000);

@@ -12,7 +12,7 @@ test('a member keeps the inherited DNS port if it is free', async () => {
   expect(choice).toEqual({ port: inherited, warning: null });
 });
 
-test('a member moves a taken DNS port as far as its REST port, and says so', async () => {
+test('a member moves a taken DNS port as far as its REST port, and reports the move', async () => {
   const [inherited = 0, moved = 0] = await freePorts(2);
   const socket = createSocket('udp4').bind(inherited, host);
   onTestFinished(() => void socket.close());

@@ -76,7 +76,7 @@ test('a host that has lost the response repeats the last use, which no other hos
   await expect(use('once-2', token)).rejects.toThrow('is used up');
 });
 
-test('a revoked and an expired invitation say how they have ended', async () => {
+test('a revoked and an expired invitation report how they have ended', async () => {
   const [revoked, expired] = [await invite('*'), await invite('*', '--expires', '1s')];
   expect(await nodes('revoke', revoked.id)).toMatchObject({ code: 0 });
   await expect(revoked.use('late')).rejects.toThrow(/was revoked.*nodes invite/);

@@ -32,7 +32,7 @@ test.each([
   ['too many', () => givenInvitation(['setup', address, invitation], undefined)],
   ['several invitations', () => givenInvitation([], saved(`${command}\n${command.replace('ppp', 'qqq')}`))],
   ['name of a file', () => givenInvitation([address], invitation)],
-])('says "%s", and does not quote the secret', (problem, read) => {
+])('reports "%s", and does not quote the secret', (problem, read) => {
   expect(read).toThrow(problem);
   expect(read).not.toThrow('ssss');
 });

@@ -431,7 +431,7 @@ describe.each(protocols)('over %s', (protocol) => {
     );
 
     test.each([{ timeoutMs: 5_000 }, [{ url: 'http://127.0.0.1:1' }]])(
-      'rejects %j as addresses, and says where settings belong',
+      'rejects %j as addresses, and explains where settings belong',
       (members) => {
         const Client = protocol === 'REST' ? RestClient : GrpcClient;
         expect(() => new Client(members as never)).toThrow('Settings are the second one.');

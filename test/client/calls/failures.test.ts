@@ -103,7 +103,7 @@ describe.each(protocols)('over %s', (protocol) => {
     });
 
     test.each(['validation_error', 'service_not_found', 'service_gone', 'internal_error'] as const)(
-      'asks nobody else when the registry said %s',
+      'tries no other member when the registry returned %s',
       async (code) => {
         const [first, second] = [await member(), await member()];
         first.fake.failure = new RegistryError(code, 'No.');
@@ -299,7 +299,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await failureOf(impatient.heartbeat(target))).toMatchObject({ code: 'outcome_unknown' });
     });
 
-    test('is of unknown outcome when one member said so and all others could do nothing', async () => {
+    test('has an unknown outcome when one member reported that and all others were unavailable', async () => {
       const [first, second] = [await member(), await member()];
       first.fake.failure = unknown;
       second.fake.failure = noLeader;

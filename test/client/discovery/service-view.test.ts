@@ -293,7 +293,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(ids(view)).toEqual(['one', 'two']);
     });
 
-    test('keeps for 24 hours unless told otherwise', async () => {
+    test('keeps its instances for 24 hours by default', async () => {
       const { view } = await follow(stateOf(1, one), {}, {});
       const client = clientOf([await member(new ScriptedWatch())]);
       for (const keepMs of [-1, Number.NaN]) {
@@ -469,7 +469,7 @@ describe.each(protocols)('over %s', (protocol) => {
   });
 
   describe('the changes of a view', () => {
-    test('begin with what is there and tell what was before', async () => {
+    test('begin with the current instances, and include the previous record', async () => {
       const { registry, view } = await follow(stateOf(1, one));
       const changes = view[Symbol.asyncIterator]();
       expect((await changes.next()).value).toEqual({ type: 'added', record: one, before: null });
@@ -502,7 +502,7 @@ describe.each(protocols)('over %s', (protocol) => {
       await changes.return();
     });
 
-    test('tell the difference when the whole state was replaced', async () => {
+    test('contain the difference when the whole state was replaced', async () => {
       const { registry, view } = await follow(stateOf(2, one, two));
       const changes = view.changes();
       for (const _ of [one, two]) await changes.next();

@@ -57,7 +57,7 @@ describe.each(protocols)('over %s', (protocol) => {
     expect((await client.acquireLock(name, { waitMs: 0, environment: 'staging' })).isHeld).toBe(true);
   });
 
-  test('a revoked holder is told at once, and the next one begins only after its work has stopped', async () => {
+  test('a revoked holder is notified at once, and the next one begins only after its work has stopped', async () => {
     const [{ client }, name] = [await program(), newName()];
     const [began, told, stopped] = [gate(), gate(), gate()];
     const first = failureOf(

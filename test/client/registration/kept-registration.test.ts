@@ -201,7 +201,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(latest.state).toBe('stopped');
     });
 
-    test('is left alone once somebody else registered it, also by stop', async () => {
+    test('is left alone once another process registered it, also by stop', async () => {
       const there = await member();
       const told: unknown[] = [];
       const kept = await clientOf([there]).keepRegistered(registration, {
@@ -216,7 +216,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await failureOf(kept.update(registration))).toMatchObject({ code: 'service_gone' });
     });
 
-    test('counts its failures, tells of them, and of their end', async () => {
+    test('counts its failures, and reports them and the recovery', async () => {
       const there = await member();
       const told: unknown[] = [];
       const kept = await clientOf([there]).keepRegistered(registration, {
@@ -347,7 +347,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await listed(registry)).toEqual([]);
     });
 
-    test('leaves to another process what that has registered, though no heartbeat has told it yet', async () => {
+    test('keeps the registration of another process, even before a heartbeat has revealed it', async () => {
       const there = await member();
       const kept = await clientOf([there]).keepRegistered(registration);
       await clientOf([there]).register({ ...registration, version: '2.0.0' });
@@ -584,7 +584,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await listed(there.fake)).toEqual(['billing-1']);
     });
 
-    test('and says that the instance stays listed if the client was closed first', async () => {
+    test('and reports that the instance stays listed if the client was closed first', async () => {
       const there = await member();
       const client = clientOf([there]);
       const kept = await client.keepRegistered(registration);
@@ -631,7 +631,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await listed(there.fake)).toEqual([]);
     });
 
-    test('and says so where no member can be told', async () => {
+    test('and reports the failure if no member can be reached', async () => {
       const there = await member();
       const kept = await clientOf([there], { timeoutMs: 500 }).keepRegistered(registration);
       await there.die();

@@ -85,7 +85,7 @@ test('events are the same after a restart, and are not stored twice when they ar
   expect(await archive.around(1_511)).toBeNull();
 });
 
-test('the archive begins anew where it misses events, so that no reader misses them (lost watch event)', async () => {
+test('the archive is reset if it misses events, so that no reader misses them (lost watch event)', async () => {
   archive.continueFrom({ revision: 0, wallMs: 0 });
   add(1, 150);
   void archive.store();
@@ -101,7 +101,7 @@ test('the archive begins anew where it misses events, so that no reader misses t
   expect(await archive.around(100)).toBeNull();
 });
 
-test('the archive begins anew where it has other events than the log, which an older copy replaced', async () => {
+test('the archive is reset if it has other events than the log, which an older copy replaced', async () => {
   add(1, 110);
   await archive.close();
   await restart();
@@ -149,7 +149,7 @@ test('an archive of this cluster is kept although it begins after the snapshot',
 });
 
 // The member took each new event for one that it had, and stored nothing.
-test('an archive without an identity begins anew if it has only events after the state', async () => {
+test('an archive without an identity is reset if it has only events after the state', async () => {
   await database.batch(putsOf(events(1_001, 1_010)));
   await restart();
   archive.continueFrom({ revision: 100, wallMs: 0, foundingRevision: 0 });
@@ -299,7 +299,7 @@ test('events wait while the disk is full, and are stored when there is space aga
   expect(await readAll(1)).toEqual(events(1, 301));
 });
 
-test('the archive begins anew if too many events wait for space, so that they do not fill the memory', async () => {
+test('the archive is reset if too many events wait for space, so that they do not fill the memory', async () => {
   add(1, 150);
   await archive.close();
   let freeBytes = 0;
@@ -344,7 +344,7 @@ test('replaced registrations are stored at once when they take too much memory',
 test.each<[string, Partial<ArchiveLimits>]>([
   ['is full', { freeBytes: async () => 0 }],
   ['hangs', { freeBytes: () => new Promise<number>(() => {}), mostFullMs: 1 }],
-])('the archive begins anew instead of staying full if its disk %s', async (_state, limits) => {
+])('the archive is reset instead of staying full if its disk %s', async (_state, limits) => {
   await restart({ replacedBytes: 1024 ** 2, ...limits });
   const last = fill();
   await expect.poll(() => archive.isFull).toBe(false);
@@ -352,7 +352,7 @@ test.each<[string, Partial<ArchiveLimits>]>([
   await restart();
 });
 
-test('a damaged page is not returned, and a damaged end begins the archive anew', async () => {
+test('a damaged page is not returned, and a damaged end resets the archive', async () => {
   add(1, 300);
   await archive.store();
   const damage = async (key: string) => {

@@ -114,7 +114,7 @@ test('keeps the old backups while new ones fail, warns once, and reports their a
   expect(schedule.ageSeconds).toBe(0);
 });
 
-test('says that backups fail until one is saved, but does not blame the disk for a missing leader', async () => {
+test('reports that backups fail until one is saved, but does not blame the disk for a missing leader', async () => {
   const schedule = newSchedule();
   const failsAfter = async (error?: Error) => {
     source.backUp = error ? () => Promise.reject(error) : backUp;
@@ -145,7 +145,7 @@ test('stopping abandons a backup that makes no progress', async () => {
   expect([files(), warnings]).toEqual([[], []]);
 });
 
-test('says that backups fail if one hangs in the middle', async () => {
+test('reports that backups fail if one hangs in the middle', async () => {
   const schedule = await withHangingBackup();
   await clock.pass(61_000, 1_000);
   expect(schedule.cannotSave).toBe(true);
@@ -174,7 +174,7 @@ async function sharedDisk(capacity: number) {
   return { disk, schedule: newSchedule(disk, 24), before: files() };
 }
 
-test('deletes the oldest backup to make room, and says so until there is space again', async () => {
+test('deletes the oldest backup to make room, and reports that until there is space again', async () => {
   const { disk, schedule, before } = await sharedDisk(23.5);
   await checkHourly(schedule, 1);
   expect(files()).toEqual([...before.slice(1), expect.any(String)]);

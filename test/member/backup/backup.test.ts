@@ -176,7 +176,7 @@ test('the command names the directory, which is not the one of the member if --d
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
 });
 
-test('a recovery from a data directory speaks of no backup, and says that locks and sessions end', async () => {
+test('a recovery from a data directory mentions no backup, and reports that locks and sessions end', async () => {
   await cluster.start();
   await save(await cluster.member('a').backUp());
   const [old, data] = [join(directory, 'old'), join(directory, 'data')];

@@ -165,7 +165,7 @@ test.each([
   },
 );
 
-test('a new check says at once why it has no result', async () => {
+test('a new check reports at once why it has no result', async () => {
   const keepers = new Keepers();
   await keepers.probe(noLookup);
   expect(keepers.check).toMatchObject({ status: 'unknown', output: expect.stringContaining(noLookup.output) });

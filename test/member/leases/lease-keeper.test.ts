@@ -231,7 +231,7 @@ describe('a change of leader', () => {
     expect(afterMs).toBeLessThan(11_500);
   });
 
-  test('leases across leader change: repeated every few seconds does not keep a dead instance listed for ever', () => {
+  test('leases across leader change: repeated every few seconds does not keep a dead instance listed forever', () => {
     world.register('one');
     let terms = 0;
     for (; world.statusOf('one') !== 'gone' && terms < 30; terms++) {
@@ -302,7 +302,7 @@ describe('a wave of expiries', () => {
     expect(world.keeper.scheduled).toBe(0);
   });
 
-  test('spares whoever reports while it waits for its turn', () => {
+  test('spares an instance that sends a heartbeat while its expiry is queued', () => {
     const leases = Array.from({ length: 2_500 }, (_, i) => world.register(`i${i}`));
     while (world.expiries === 0) world.pass(tickMs);
     world.heartbeat(...leases.slice(-500));

@@ -97,7 +97,7 @@ test('hosts that died one after another are no mass silence, also after a restar
   expect([hosts.states('db'), hosts.silences]).toEqual([{ up: 1, unhealthy: 6 }, []]);
 });
 
-test('an instance that dies on a host which is still heard expires as usual', () => {
+test('an instance that dies on a host which still sends heartbeats expires as usual', () => {
   const hosts = new Hosts(600);
   hosts.add(0, registration('svc', 'dead'), -1);
   hosts.hear([0], 31);
@@ -108,7 +108,7 @@ test.each([
   [6, 2, { up: 2, unhealthy: 1, 'presumed up': 6 }],
   [20, 2, { up: 2, unhealthy: 1, 'presumed up': 20 }],
   [6, 0, { 'presumed up': 9 }],
-])('three hosts replace %i silent ones, and %i of them stay heard: %o', (count, living, states) => {
+])('three hosts replace %i silent ones, and %i of them keep sending heartbeats: %o', (count, living, states) => {
   const hosts = new Hosts(600, count);
   hosts.hear([], 60);
   const added = upTo(3).map((at) => count + at);

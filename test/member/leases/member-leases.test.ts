@@ -107,7 +107,7 @@ test('time without a majority does not count, and the instance is up when there 
   expect(unhealthyMs).toBeLessThan(3_500);
 });
 
-test('two members that came back and elected one another have witnessed nothing, and say unknown', async () => {
+test('two members that came back and elected one another have witnessed nothing, and report unknown', async () => {
   await clock.during(cluster.stop(...others), 'the stop of two members');
   for (const other of others) {
     cluster.network.cut(leader, other);
@@ -123,7 +123,7 @@ test('two members that came back and elected one another have witnessed nothing,
   expect(await clock.during(heartbeat, 'the heartbeat')).toMatchObject({ status: 'up' });
 });
 
-test('leases across leader change: a change of leader neither expires the instance nor gives it a lease anew', async () => {
+test('leases across leader change: a change of leader neither expires the instance nor gives it a new lease', async () => {
   await clock.pass(2_000);
   await clock.during(cluster.stop(leader), 'the stop of the leader');
   await elected();

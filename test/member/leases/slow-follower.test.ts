@@ -99,7 +99,7 @@ describe.each([
 });
 
 describe('a follower that runs ahead of its disk', () => {
-  test('is no part of a majority, and the status says so', async () => {
+  test('is no part of a majority, and the status reports that', async () => {
     const { operated, first, third, at, write } = await cluster(hangingMs);
     await operated.pass(6);
     expect(await at(first, async ({ cluster }) => cluster.status())).toMatchObject({ failures_tolerated: 0 });

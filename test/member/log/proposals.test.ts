@@ -180,7 +180,7 @@ describe('a leader', () => {
     expect(core.requestIds).toEqual([]);
   });
 
-  test('says so when too much is uncommitted', () => {
+  test('returns an error when too much is uncommitted', () => {
     core.refuses = 'too-much-uncommitted';
     const [rejection] = core.propose(write('r1'), write('r2'));
     expect(rejection).toMatchObject({ requestIds: ['r1', 'r2'], error: { code: 'service_unavailable' } });

@@ -55,7 +55,7 @@ async function runningCluster(settings: Partial<MemberSettings> = {}) {
 
 const refusal = (text: string) => ({ code: 'service_unavailable', message: expect.stringContaining(text) });
 
-test('serves stale reads after 5 s without a leader, and says how old its data is', async () => {
+test('serves stale reads after 5 s without a leader, and reports how old its data is', async () => {
   const { cluster, clock, stop, pass, read } = await runningCluster();
   await stop();
   clock.pause(9 * 60_000);

@@ -61,7 +61,7 @@ test('a member that lost its data during the upgrade does not prevent the level 
   await haveLevel(memberRolesLevel);
 });
 
-test('a member whose release is too old for the log stops, says what to do, and continues after the upgrade', async () => {
+test('a member whose release is too old for the log stops, explains what to do, and continues after the upgrade', async () => {
   await start(newer, ...ids);
   await write(1);
   await done(cluster.stop('c'));

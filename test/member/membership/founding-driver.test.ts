@@ -56,7 +56,7 @@ test('does not blame --peers while a peer is starting or slow: its messages arri
   expect(codesAfter(2)).toBe('');
 });
 
-test('tells a founded peer that is behind who takes part: otherwise it would reject a leader that joined meanwhile', () => {
+test('sends the list of members to a founded peer that is behind: otherwise it would reject a leader that joined meanwhile', () => {
   const send = vi.fn();
   const driver = driverOf({ send });
   const membership = {

@@ -242,7 +242,7 @@ describe('a new data directory', () => {
       'restore the backup again',
     ],
     ['two members begin with a backup', { b1: { restored: true }, c1: { restored: true } }, 'restore-ambiguous b c'],
-  ])('waits and says what to do when %s', (_, peers, codes, detail = '') => {
+  ])('waits and explains what to do when %s', (_, peers, codes, detail = '') => {
     const founding = hearing({}, peers);
     expect(founding.proposal(0)).toBeNull();
     expect(founding.isFounded).toBe(false);
@@ -255,7 +255,7 @@ describe('a new data directory', () => {
     expect(codesOf(founding.diagnose(0, new Map(), ['c']))).toBe('restore-unanswered c');
   });
 
-  test('refers to the member that does not agree to the new cluster, for example because it hears from an old one', () => {
+  test('refers to the member that does not agree to the new cluster, for example because it is in contact with an old one', () => {
     const founding = hearing({ founders: firstDisks }, { b1: { founders: firstDisks }, c1: {} });
     expect(founding.isFounded).toBe(false);
     expect(codesOf(founding.diagnose(0))).toBe('founders-undecided c');
@@ -263,7 +263,7 @@ describe('a new data directory', () => {
     expect(codesOf(founding.diagnose(0, unconnected))).toBe('founders-undecided c; no-connection c');
   });
 
-  test('says that there is no cluster to join', () => {
+  test('reports that there is no cluster to join', () => {
     const founding = member({ joins: true });
     expect(codesOf(founding.diagnose(0))).toBe('join-unanswered a');
     founding.heard('b', 'b1', says({ joins: true }), 0);
@@ -290,13 +290,13 @@ describe('a new data directory', () => {
     expect([founding.isRestored, member({ founders: firstDisks }).isRestored]).toEqual([true, false]);
   });
 
-  test('does not count on a member that it has not heard from recently', () => {
+  test('does not count on a member without recent contact', () => {
     const founding = hearing({}, { b1: {}, c1: {} });
     expect(founding.proposal(recentMs + 1)).toBeNull();
     expect(codesOf(founding.diagnose(recentMs + 1))).toBe('founders-missing b c');
   });
 
-  test('says why there is no connection to a member that it waits for', () => {
+  test('reports why there is no connection to a member that it waits for', () => {
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: false }]]);
     expect(codesOf(hearing({}, { b1: {} }).diagnose(0, unconnected))).toBe('no-connection c; founders-missing c');
   });
@@ -314,7 +314,7 @@ describe('a member with founders', () => {
     expect(founding.admits('b', 'b1')).toBe(true);
   });
 
-  test('takes part when a founder does, for that one has heard from all', () => {
+  test('takes part when a founder does, because that founder has had contact with all', () => {
     expect(hearing({ founders: firstDisks }, { b1: { founders: firstDisks, founded: true } }).isFounded).toBe(true);
   });
 
@@ -383,7 +383,7 @@ describe('a founded member', () => {
       'a still runs',
     ],
     ['it was not stopped for a restore', founded, { b2: {}, c2: { restored: true } }, 'restore-blocked c', 'Stop a,'],
-  ])('says what to do when %s', (_, known, peers, codes, detail = '') => {
+  ])('explains what to do when %s', (_, known, peers, codes, detail = '') => {
     const founding = hearing(known, peers);
     expect(founding.isFounded).toBe(true);
     expect(codesOf(founding.diagnose(0))).toBe(codes);
@@ -393,13 +393,13 @@ describe('a founded member', () => {
   test.each<[string, readonly string[], string]>([
     ['a member too few', ['a', 'b'], 'peers-incomplete c'],
     ['a member to be added later', [...ids, 'd'], 'peers-not-members d'],
-  ])('says that --peers names %s, but not while a majority is missing', (_, configured, codes) => {
+  ])('reports that --peers names %s, but not while a majority is missing', (_, configured, codes) => {
     const founding = member({ ...founded, configured });
     expect(codesOf(founding.diagnose(0, new Map(), [], ['b']))).toBe(codes);
     expect(codesOf(founding.diagnose(0))).toBe('');
   });
 
-  test('of a member that joined does not say that it was removed before its log is applied', () => {
+  test('of a member that joined does not report that it was removed before its log is applied', () => {
     const founding = member({ self: 'd1', configured: ['a', 'd'], founders: firstDisks, hasVoted: true });
     founding.applied(3, initialMembership(ids));
     expect(codesOf(founding.diagnose(0))).toBe('');
@@ -435,7 +435,7 @@ describe('a founded member', () => {
     expect(adviceOf(findings)).toMatch(/^[^"]*tried out a backup under the name b, .* do not remove it/);
   });
 
-  test('says how to finish a restore on one member while the others have a leader', () => {
+  test('explains how to finish a restore on one member while the others have a leader', () => {
     expect(codesOf(hearing(founded, { b2: { restored: true } }).diagnose(0, new Map(), [], ['c']))).toBe(
       'directory-new b; restore-beside-cluster b; needs-replacement b',
     );
@@ -484,7 +484,7 @@ describe('a founded member', () => {
     expect(adviceOf(founding.diagnose(0))).toContain('stop d,');
   });
 
-  test('says that two clusters serve clients when the old members of a restored cluster with several members return', () => {
+  test('reports that two clusters serve clients when the old members of a restored cluster with several members return', () => {
     const founders = [{ id: 'a', incarnation: 'a2', restored: true }, ...disks('d1')];
     const founding = member({ self: 'a2', configured: ['a', 'd'], founders, hasVoted: true });
     const old = { founders: firstDisks, founded: true, membership: initialMembership(ids), appliedIndex: 9 };
@@ -616,7 +616,7 @@ describe('a founded member', () => {
     expect(adviceOf(emptied.diagnose(0))).toMatch(advice);
   });
 
-  test('says that members reject each other, and that an address is wrong', () => {
+  test('reports that members reject each other, and that an address is wrong', () => {
     const codes = (problem: UnconnectedPeer) => codesOf(member(founded).diagnose(0, new Map([['b', problem]])));
     expect(codes({ kind: 'refused', message: 'no certificate', isMisaddressed: false })).toBe('connection-refused b');
     expect(codes({ ...unanswered, isMisaddressed: true })).toBe('address-wrong b');
@@ -624,7 +624,7 @@ describe('a founded member', () => {
     expect(codes({ ...unanswered, isMisaddressed: false })).toBe('');
   });
 
-  test('connects to a member that joined where that member says it is, and to one that left only while it runs', () => {
+  test('connects to a member that joined at the address that it advertises, and to one that left only while it runs', () => {
     const joined = ['d', 'e'].map((id) => ({ id, incarnation: `${id}1`, address: `${id}:1` }));
     const membership = { ...initialMembership(['a', 'b', 'c', 'd']), joined };
     const founding = member({ founders: firstDisks, hasVoted: true });

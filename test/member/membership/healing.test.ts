@@ -236,7 +236,7 @@ describe('a new data directory with the name of a member', () => {
     await expect(cluster.start('a')).rejects.toThrow('written by a newer version');
   });
 
-  test('leaves damaged files in place and says why while there is no majority', async () => {
+  test('leaves damaged files in place and explains why while there is no majority', async () => {
     const { cluster, files } = await stopped();
     cluster.disks.get('a')?.replaceBy(files.set(memberPath, Buffer.from('damaged')));
     await cluster.start('a', 'b');

@@ -231,7 +231,7 @@ test.each([
   expect([memberRoleOf(next, 'n'), next.voters.join('')]).toEqual([expected, voters]);
 });
 
-test('the replacement of an unfinished replacement gets no vote, and the advice says why', () => {
+test('the replacement of an unfinished replacement gets no vote, and the advice explains why', () => {
   const reports = { replacedBy: (id: string) => ({ m: 'c', n: 'm' })[id] ?? '' };
   const { keeper, core, status } = leading([...'abc'], { m: { recentlyActive: false }, n: {} }, reports);
   status.membership.learners = ['m', 'n'];

@@ -252,7 +252,7 @@ test('removes the instance of a removed member, which would be listed as expired
   expect((await cluster.member('a').registry.list({ name: 'manifest' })).value.total).toBe(0);
 });
 
-test('a removed member says so, and disturbs nobody', async () => {
+test('a removed member reports its removal, and disturbs nobody', async () => {
   await founded();
   await join('d');
   const removed = (await cluster.leader()) === 'a' ? 'b' : 'a';
@@ -314,7 +314,7 @@ test('refuses what is impossible or would stop the cluster', async () => {
   expect(voters('a')).toEqual(['a', 'b']);
 });
 
-test('a member that has moved says so until a majority has stored its address', async () => {
+test('a member that has moved reports the move until a majority has stored its address', async () => {
   await founded();
   await join('d');
   await cluster.stop('b', 'c', 'd');
@@ -403,7 +403,7 @@ test('the status shows whom a learner replaces, until it votes', async () => {
   await clock.eventually(async () => expect(await shown()).toMatchObject({ voter: true, replaces: '' }));
 });
 
-test('the second replacement of a member gets no vote, and the status says why', async () => {
+test('the second replacement of a member gets no vote, and the status explains why', async () => {
   await founded();
   await cluster.stop('c');
   await replace('c', 'd', 'e');
@@ -412,7 +412,7 @@ test('the second replacement of a member gets no vote, and the status says why',
   expect(voters('a')).toHaveLength(3);
 });
 
-test('the replacement of a misspelled member gets no vote, and the status says why', async () => {
+test('the replacement of a misspelled member gets no vote, and the status explains why', async () => {
   await founded();
   await replace('x', 'd');
   await finds('d', 'replaces-unknown d');
@@ -429,7 +429,7 @@ test('a member that stores its data in memory is not advised to put its director
   expect((await cluster.member('c').cluster.status()).advice).toMatch(/--storage memory.* To continue, replace c/);
 });
 
-test('a removed member that is asked for another removal does not say that the majority is lost', async () => {
+test('a removed member that is asked for another removal does not report that the majority is lost', async () => {
   await founded();
   await join('d');
   const [a, d] = [cluster.member('a'), cluster.member('d')];

@@ -34,7 +34,7 @@ function removeMember(id: string, { clock, timeoutMs, status, catchUp, members, 
   return new OperatorRequests(context, parts).removeMember(id);
 }
 
-test('a removal is confirmed by an entry that was added after it, because earlier ones do not tell that it is committed', async () => {
+test('a removal is confirmed by an entry that was added after it, because earlier ones do not prove that it is committed', async () => {
   const before = initialMembership(['a', 'b', 'c', 'd']);
   const after = initialMembership(['a', 'b', 'c']);
   // The removal is entry 10. Entries 11 and 12 were added before it was committed.
@@ -92,7 +92,7 @@ function worldWithout(...stopped: readonly string[]): World {
   };
 }
 
-test('the member to remove says who must run first, because the command line reports its response', async () => {
+test('the member to remove specifies which members must run first, because the command line reports its response', async () => {
   await expect(removeMember('a', worldWithout('c'))).rejects.toThrow('First start c, or remove it.');
 });
 
@@ -161,7 +161,7 @@ test('does not report a refusal if the majority is lost after the leader was ask
   });
 });
 
-test('says that the only member cannot be removed, and names no others to start', async () => {
+test('reports that the only member cannot be removed, and names no others to start', async () => {
   const world: World = {
     clock: systemClock,
     timeoutMs: 1_000,

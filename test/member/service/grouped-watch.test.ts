@@ -71,21 +71,24 @@ test.each<[InstanceFilter, boolean]>([
   [{ status: 'up' }, false],
   [{ status: 'unknown' }, false],
   [{ instance_id: 'i1' }, false],
-])('groups for %j say what an ordinary watch says, wherever the watch resumes', async (filter, hasGroups) => {
-  const { restart, read } = fleet();
-  restart();
-  const ordinary = await read({ ...filter, from: 0, grouped: false });
-  const grouped = await read({ ...filter, from: 0, grouped: true });
-  expect(ordinary.map(({ type }) => type)).toContain('status');
-  expect(grouped.length < ordinary.length).toBe(hasGroups);
-  for (const events of [ordinary, grouped]) {
-    for (const [at, last] of events.entries()) {
-      const rest = await read({ ...filter, from: 'revision' in last ? last.revision : 0, grouped: true });
-      const reported = new ReportedRecords();
-      expect([...events.slice(0, at + 1), ...rest].flatMap((event) => reported.take(event))).toEqual(ordinary);
+])(
+  'groups for %j carry the same changes as an ordinary watch, wherever the watch resumes',
+  async (filter, hasGroups) => {
+    const { restart, read } = fleet();
+    restart();
+    const ordinary = await read({ ...filter, from: 0, grouped: false });
+    const grouped = await read({ ...filter, from: 0, grouped: true });
+    expect(ordinary.map(({ type }) => type)).toContain('status');
+    expect(grouped.length < ordinary.length).toBe(hasGroups);
+    for (const events of [ordinary, grouped]) {
+      for (const [at, last] of events.entries()) {
+        const rest = await read({ ...filter, from: 'revision' in last ? last.revision : 0, grouped: true });
+        const reported = new ReportedRecords();
+        expect([...events.slice(0, at + 1), ...rest].flatMap((event) => reported.take(event))).toEqual(ordinary);
+      }
     }
-  }
-});
+  },
+);
 
 test.each([
   ['gRPC', startGrpc, true],

@@ -159,7 +159,7 @@ test('below level 10, larger transactions, the reserve and max-keys wait for the
   expect(await write(Array(64).fill(set('plain/0')))).toMatchObject({ isApplied: true });
 });
 
-test('a stale transaction reads without a majority, and tells its age', async () => {
+test('a stale transaction reads without a majority, and reports its age', async () => {
   const { clock, cluster, follower, write } = await started();
   await write([set('a')]);
   await clock.pass(2_000);

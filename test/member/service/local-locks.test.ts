@@ -120,7 +120,7 @@ test('a full queue refuses a new claim, and still renews its claims', async () =
   expect(follower.locks.used).toMatchObject({ locks: 1, claims: maxClaimsPerLock });
 });
 
-test('below feature level 9, writes say so and reads are empty', async () => {
+test('below feature level 9, writes are refused with the reason and reads are empty', async () => {
   const { follower, done, claim } = await started({ featureLevel: 8 });
   const refusal = { message: expect.stringContaining('Upgrade') };
   await expect(claim('first')).rejects.toMatchObject(refusal);

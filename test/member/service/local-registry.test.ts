@@ -77,7 +77,7 @@ describe('a registration without an id', () => {
     expect(world.machine.state.catalog.counts().total).toBe(2);
   });
 
-  test('ends although the random source brings the same digits for ever', async () => {
+  test('ends although the random source always returns the same digits', async () => {
     world.machine.register('svc', 'svc-00000000');
     expect(await world.registry.register(record())).toMatchObject({ id: 'svc-00000000' });
   });
@@ -93,7 +93,7 @@ describe('a registration with an idempotency key', () => {
     expect(world.machine.state.catalog.leaseIdOf('svc', 'one')).toBe(newer.lease_id);
   });
 
-  test('does not list an instance again that was removed since, and says so', async () => {
+  test('does not list an instance again that was removed since, and reports the removal', async () => {
     const first = await world.registry.register(record('one'), options);
     await world.registry.deregister(target);
     expect(await world.registry.register(record('one'), options)).toEqual({ ...first, status: 'down' });
@@ -226,7 +226,7 @@ describe('a write', () => {
     expect(world.entries).toBe(0);
   });
 
-  test('that some members do not know is refused before it is sent: an older leader could not say why', async () => {
+  test('that some members do not know is refused before it is sent: an older leader could not report the reason', async () => {
     await world.registry.register(record('one'));
     const entries = world.entries;
     world.checkLevel = () => {
@@ -236,7 +236,7 @@ describe('a write', () => {
     expect(world.entries).toBe(entries);
   });
 
-  test("brings the state machine's refusal with everything that it says", async () => {
+  test("returns the state machine's refusal with all its details", async () => {
     const { lease_id } = await world.registry.register(record('one'));
     await expect(world.registry.deregister({ ...target, lease_id: lease_id + 1 })).rejects.toMatchObject({
       code: 'lease_mismatch',
@@ -298,7 +298,7 @@ test('updates that were rejected after a pause do not count for their client', a
 });
 
 describe('a heartbeat', () => {
-  test('renews the lease and says how long it lasts', async () => {
+  test('renews the lease and returns its duration', async () => {
     await world.registry.register(record('one'));
     world.machine.pass(4_000);
     expect(await world.registry.heartbeat(target)).toEqual({
@@ -310,7 +310,7 @@ describe('a heartbeat', () => {
     expect(world.levels).toBe(0);
   });
 
-  test('for an instance that this member has not applied yet makes itself level before it says no', async () => {
+  test('for an instance that this member has not applied yet is refused only after the member has caught up', async () => {
     world.beforeLevel = () => {
       if (!world.machine.state.catalog.find('svc', 'one')) world.machine.register('svc', 'one');
     };
@@ -346,7 +346,7 @@ describe('a heartbeat', () => {
     });
   });
 
-  test('that loses that race again and again is told to retry, because it named no lease that could mismatch', async () => {
+  test('that loses that race again and again gets a retryable error, because it named no lease that could mismatch', async () => {
     await world.registry.register(record('one'));
     world.beforeApply = () => world.machine.register('svc', 'one');
     await expect(world.registry.heartbeat(target)).rejects.toMatchObject({ code: 'service_unavailable' });
@@ -354,7 +354,7 @@ describe('a heartbeat', () => {
     expect((await world.registry.heartbeats([target])).failed).toMatchObject([{ error: 'service_unavailable' }]);
   });
 
-  test('late heartbeat: for an instance that is gone says when and why, and for one that never was says so', async () => {
+  test('late heartbeat: reports when and why an instance was removed, or that it never existed', async () => {
     await world.registry.register(record('one'));
     world.machine.pass(1_000);
     await world.registry.deregister(target);

@@ -83,7 +83,7 @@ test('the change of one service wakes nobody who watches another (watch fan-out)
   expect(woken).toEqual(['web']);
 });
 
-test('a change is not even held against the conditions of those who wait for another service (watch fan-out)', () => {
+test('a change is not compared with the filters of the watchers of another service (watch fan-out)', () => {
   const hub = hubAt(0);
   let looks = 0;
   const filter = {
@@ -100,7 +100,7 @@ test('a change is not even held against the conditions of those who wait for ano
   expect(looks).toBeGreaterThan(0);
 });
 
-test('who asks for a revision that is forgotten, or was never reached, has to begin anew (lost watch event)', async () => {
+test('a watch from a compacted or future revision must start over (lost watch event)', async () => {
   const hub = hubAt(0, { historyEvents: 3 });
   happen(hub, 'a', 'b', 'c', 'd');
   expect(await drain(hub.add({}, 0))).toBe('compacted');
@@ -108,7 +108,7 @@ test('who asks for a revision that is forgotten, or was never reached, has to be
   expect(await drain(hub.add({}, 5))).toBe('compacted');
 });
 
-test('when a snapshot took the place of the state, everybody who watches is told to begin anew (lost watch event)', async () => {
+test('all watchers must start over when a snapshot replaces the state (lost watch event)', async () => {
   const hub = hubAt(0);
   const watcher = hub.add({}, 0);
   let woken = false;
@@ -174,7 +174,7 @@ describe('with thousands of watchers', () => {
     for (const { seen } of watchers) expect(seen).toEqual([1, 3, 4]);
   });
 
-  test('those who would miss forgotten events begin anew', async () => {
+  test('those that would miss compacted events start over', async () => {
     const hub = hubAt(0, { historyEvents: 10 });
     const watchers = crowd(hub);
     happen(hub, ...Array.from({ length: 30 }, () => 'web'));

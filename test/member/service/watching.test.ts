@@ -121,7 +121,7 @@ describe('a watch', () => {
     expect([...kept]).toEqual([2 * 400]);
   });
 
-  test('tells at once how far it has come, then what happens', async () => {
+  test('sends its current revision at once, and then the changes', async () => {
     register('web');
     const { events } = watch({ services: ['web'] });
     await turns();
@@ -156,7 +156,7 @@ describe('a watch', () => {
     expect(new Set(events).size).toBe(events.length);
   });
 
-  test('that is told to begin anew gets one state, without what is in it already', async () => {
+  test('that must start over gets one state, without the changes that this state contains', async () => {
     begin({ historyEvents: 2 });
     for (let i = 0; i < 5; i++) register('web', `w-${i}`);
     const events: string[] = [];
@@ -351,7 +351,7 @@ describe('a watch', () => {
     expect(hub.watchers).toBe(1);
   });
 
-  test('ends at once and leaves nothing behind when its signal says so', async () => {
+  test('ends at once and leaves nothing behind when its signal is aborted', async () => {
     const end = new AbortController();
     const { outcome } = watch({}, { signal: end.signal });
     await turns();

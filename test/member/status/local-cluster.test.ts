@@ -171,7 +171,7 @@ beforeEach(() => {
 });
 
 describe('the status of the cluster', () => {
-  test('says that nothing is granted during the pause after a restore', async () => {
+  test('reports that nothing is granted during the pause after a restore', async () => {
     expect(await codes()).not.toContain('granting-paused');
     // Only a restored state gets its first term after an entry that is not in its log.
     machine.state.skip(1);
@@ -225,7 +225,7 @@ describe('the status of the cluster', () => {
     expect(members.map(({ last_contact_ms }) => last_contact_ms)).toEqual([700, null, null, null]);
   });
 
-  test("tells how far each member is behind the leader's commit, and nothing where nobody knows it", async () => {
+  test("reports how far each member is behind the leader's commit, and nothing where nobody knows it", async () => {
     cluster.heard('c', reportOf({ role: 'follower', appliedIndex: 40 }));
     const lags = async () => (await cluster.status()).members.map(({ lag }) => lag);
     expect(await lags()).toEqual([null, null, null, null]);
@@ -237,7 +237,7 @@ describe('the status of the cluster', () => {
     expect(await lags()).toEqual([null, null, null, null]);
   });
 
-  test('shows a member that was silent for 3.5 s as unreachable, with what it said last', async () => {
+  test('shows a member that was silent for 3.5 s as unreachable, with its last report', async () => {
     cluster.heard('a', reportOf());
     nowMs += 3_500;
     expect((await cluster.status()).members[0]).toMatchObject({ role: 'leader', reachable: true });
@@ -285,7 +285,7 @@ describe('the status of the cluster', () => {
     expect((await cluster.status()).members[0]).toMatchObject({ id: 'a', role: shown });
   });
 
-  test('tells since when the leader leads', async () => {
+  test('reports since when the leader leads', async () => {
     const since = async () => (await cluster.status()).leader_since;
     expect(await since()).toBeNull();
     cluster.heard('a', reportOf({ leadsSinceMs: 1_700_000_000_123 }));
@@ -339,7 +339,7 @@ describe('the status of the cluster', () => {
     expect(await tolerated()).toBe(1);
   });
 
-  test('says that writes fail if too few disks respond, although there is a leader', async () => {
+  test('reports that writes fail if too few disks respond, although there is a leader', async () => {
     const findingsWith = async (syncMs: Readonly<Record<string, number>>) => {
       nowMs += 4_000;
       caughtUpAtMs = nowMs;
@@ -424,7 +424,7 @@ describe('the status of the cluster', () => {
     expect(cluster.ownReport().cutOff).toBe(true);
   });
 
-  test('says that the cluster often loses its leader, whichever members took over', () => {
+  test('reports that the cluster often loses its leader, whichever members took over', () => {
     cluster.heard('a', reportOf({ failovers: 2 }));
     cluster.tookOver();
     expect(alerts()).toBe('');
@@ -549,7 +549,7 @@ describe('the status of the cluster', () => {
     expect(await cluster.health()).toMatchObject({ status: 'unhealthy', reason: advice, findings });
   });
 
-  test('says that a cluster cannot begin without the member that has the backup', () => {
+  test('reports that a cluster cannot begin without the member that has the backup', () => {
     raft = raftOf({ leaderId: null });
     cluster.heard('c', reportOf({}));
     expect(alerts()).toBe('electing');
@@ -701,7 +701,7 @@ describe("the clock of this machine is compared with the other members' clocks:"
     expect(alerts()).toBe(expected);
   });
 
-  test('a report that waited while this member was paused says nothing, but the next one does', () => {
+  test('a report that waited while this member was paused is ignored, but the next one counts', () => {
     cluster.heard('a', reportOf({ wallMs }));
     nowMs += 14_000;
     for (const offsetMs of [0, 13_000]) {
@@ -710,7 +710,7 @@ describe("the clock of this machine is compared with the other members' clocks:"
     }
   });
 
-  test('reports that an overloaded member delivers late and all at once say nothing about its clock', () => {
+  test('reports that an overloaded member delivers late and all at once are not used to judge its clock', () => {
     cluster.heard('a', reportOf({ wallMs }));
     nowMs += 14_000;
     for (let ageMs = 13_000; ageMs >= 0; ageMs -= 1_000) {
@@ -726,7 +726,7 @@ describe("the clock of this machine is compared with the other members' clocks:"
   });
 });
 
-test('what a member tells the others is where it stands and where it is reached', () => {
+test('a member sends its state and its addresses to the others', () => {
   nowMs = 3_900;
   unconnected = 'c';
   const position = { role: 'follower', commitIndex: 90, appliedIndex: 88, leaseClock: null } as const;
@@ -811,12 +811,12 @@ test('problems with certificates and issuers are known at the other members whil
   expect(cluster.ownReport().dataFindings).toEqual(ofMember('b'));
 });
 
-test('a member says that it deletes backups for lack of space', () => {
+test('a member reports that it deletes backups for lack of space', () => {
   change({ keepsFewerBackups: () => true });
   expect(alerts()).toBe('backups-deleted b');
 });
 
-test('a member tells the others that it cannot probe', () => {
+test('a member reports to the others that it cannot probe', () => {
   checks.probeProblem = 'The probe process has ended';
   expect(alerts()).toBe('probes-failing b');
   expect(cluster.ownReport().dataAdvice).toContain(checks.probeProblem);
@@ -969,7 +969,7 @@ test('the status names a rejected xDS client for longer than the client waits be
   expect(await shownAfter(36_000)).toBeNull();
 });
 
-test('a member that does not catch up after its start says what to check', () => {
+test('a member that does not catch up after its start explains what to check', () => {
   caughtUpAtMs = null;
   expect(adviceOf(cluster.alerts)).toBe('starting: not yet up to date with the leader');
   nowMs += 30_000;

@@ -22,7 +22,7 @@ test.each<[Partial<SourceRecord>, string[]]>([
   expect(sourceFindings([{ ...region, ...changes }]).map(({ code }) => code)).toEqual(codes);
 });
 
-test('a stale region names its sync, or says how to start one', () => {
+test('a stale region names its sync, or explains how to start one', () => {
   const messageWith = (holder?: string) => sourceFindings([{ ...region, state: 'stale', age: 16, holder }])[0]?.message;
   expect(messageWith('follower-1')).toContain('read the log of the sync, follower-1.');
   expect(messageWith()).toContain('Start "chora-manifest sync manifest" for us');

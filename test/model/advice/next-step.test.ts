@@ -21,7 +21,7 @@ it('recommends to add members to a small cluster, and not to create another one,
     expect(nextStep(statusOf(count, 0))).toMatch(/add members to this cluster until it has three voters/);
 });
 
-it('does not say that there is nothing to do when two voters are left', () => {
+it('does not claim that there is nothing to do when two voters are left', () => {
   expect(nextStep(statusOf(2, 0))).toMatch(/^The cluster stops if either voter fails/);
 });
 
@@ -56,7 +56,7 @@ it('does not promise that a restart is enough for a silent member that the advic
   expect(nextStep({ ...oneSilent, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
 });
 
-it('says to restart a silent member after the advice about it: free disk space does not start it', () => {
+it('recommends restarting a silent member after the advice about it: free disk space does not start it', () => {
   const findings = [finding('disk-almost-full', ['node-2'])];
   expect(nextStep({ ...oneSilent, findings })).toMatch(/first\. If that does not help, restart node-2\.$/);
 });
@@ -69,7 +69,7 @@ it('does not refer to advice of an earlier release that only lists a silent memb
   expect(step(`Start it ${list} Do not restart node-2.`)).not.toContain('Restart node-2');
 });
 
-it('says that a new member does not vote yet', () => {
+it('reports that a new member does not vote yet', () => {
   const { members, ...status } = statusOf(4, 1);
   const joining = members.map((member) => ({ ...member, role: 'follower', voter: member.id !== 'node-4' }));
   expect(nextStep({ ...status, members: joining })).toBe('Wait: node-4 will vote after receiving all data.');
@@ -83,7 +83,7 @@ it('names the member in the advice of an earlier release: the page can read from
   );
 });
 
-it('says what to do if silent members are lost for good', () => {
+it('explains what to do if silent members are lost for good', () => {
   const { members, ...status } = statusOf(3, 0);
   const running = (count: number) => members.map((member, i) => ({ ...member, reachable: i < count }));
   expect(nextStep({ ...status, members: running(2) })).toMatch(
@@ -102,7 +102,7 @@ it('does not recommend to replace a silent learner: its replacement would be one
   );
 });
 
-it('does not recommend to restart members that a member which has just started has not heard from', () => {
+it('does not recommend restarting members with which a newly started member has had no contact', () => {
   const { members, ...status } = statusOf(3, 0);
   const after = (uptime_seconds: number) =>
     members.map((member, i) => ({ ...member, uptime_seconds, reachable: i === 0, last_contact_ms: null }));

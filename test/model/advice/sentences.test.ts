@@ -22,7 +22,7 @@ test('the messages are those in sentences.txt', async () => {
   await expect(lines.join('')).toMatchFileSnapshot('sentences.txt');
 });
 
-test('several findings of one kind say what to do once', () => {
+test('several findings of one kind give their advice once', () => {
   expect(adviceOf(['a', 'b'].flatMap((id) => finding('connection-refused', [id], 'wrong secret')))).toBe(
     'No connection to a: wrong secret. No connection to b: wrong secret. Start all members with the same cluster-secret, cluster-id and --peers.',
   );

@@ -63,7 +63,7 @@ test.each([
   [{ type: 'http', target: '/health' }, { HTTP: 'http://web' }, /is a path, but the instance has no REST interface/],
   [{ type: 'grpc' }, { REST: 'http://web' }, /because the instance has no gRPC interface/],
   [{ type: 'tcp' }, { CLI: 'files' }, /because the instance has no interface with a host and a port/],
-])('the error for %j says why the interfaces %j give it no target', (check, given, message) => {
+])('the error for %j explains why the interfaces %j give it no target', (check, given, message) => {
   expect(() => parse([check], given)).toThrow(message);
 });
 

@@ -65,7 +65,7 @@ function refusalOf(instances: readonly Instance[], ids: readonly string[], reque
   return shortfall && tooFewInstances(shortfall);
 }
 
-test('a refusal names the instances that count, and says why and since when the others do not', () => {
+test('a refusal names the instances that count, and explains why and since when the others do not', () => {
   const instances = [
     instance('d', {}, { status: 'unhealthy' }),
     instance('c'),
@@ -84,7 +84,7 @@ test('a refusal names a warning', () => {
   expect(refusalOf([instance('a'), warned('b')], ['a'], 1)?.message).toContain('b has a warning.');
 });
 
-test('a refusal says if too few instances are registered, also for two instances that leave together', () => {
+test('a refusal reports when too few instances are registered, also for two instances that leave together', () => {
   expect(refusalOf([instance('a'), instance('b'), instance('c')], ['a', 'b'], 2)?.message).toContain(
     'billing has only 3 registered instances at the moment. If another instance is restarting, try again when it is back.',
   );

@@ -104,7 +104,7 @@ test('a read is linearizable unless it asks to be stale', () => {
   expect([error.code, error.field]).toEqual(['invalid_parameter', 'consistency']);
 });
 
-test('an error says whether the same request may succeed later', () => {
+test('an error indicates whether the same request may succeed later', () => {
   const retryable: ErrorCode[] = ['rate_limit_exceeded', 'service_unavailable', 'outcome_unknown', 'internal_error'];
   for (const code of retryable) expect(new RegistryError(code, 'x').retryable).toBe(true);
   for (const code of ['validation_error', 'service_gone', 'lease_mismatch'] as const) {

@@ -65,7 +65,7 @@ describe('a registration in the log', () => {
   });
 });
 
-test('a registration goes from the log into the snapshots that follow without being written anew', () => {
+test('a registration goes from the log into the snapshots that follow without being encoded again', () => {
   const driver = new MachineDriver();
   driver.register('billing', 'one');
   const { registration: listed } = driver.state.catalog.find('billing', 'one') ?? { registration: billing };

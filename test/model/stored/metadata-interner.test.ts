@@ -13,7 +13,7 @@ const billing = (id: string, more: object = metadata) => ({
 });
 
 describe('registrations that end alike', () => {
-  test('share what they say, and nothing else', () => {
+  test('share their equal values, and nothing else', () => {
     const interner = new MetadataInterner(100_000);
     const [one, two] = ['one', 'two'].map((id) => interner.read(JSON.stringify(billing(id))).registration);
     expect([one, two]).toStrictEqual([billing('one'), billing('two')]);
@@ -51,7 +51,7 @@ test.each([
   ['a list of such', { name: 'a', deep: [{ a: 1, metadata, ttl }], metadata, ttl }],
   ['more behind it', { name: 'a', metadata, ttl, of_a_later_version: [1] }],
   ['metadata last', { name: 'a', ttl, metadata }],
-])('a text with %s is read as JSON says, at first and again', (_, value) => {
+])('a text with %s is read as JSON specifies, at first and again', (_, value) => {
   const interner = new MetadataInterner(100_000);
   for (let time = 0; time < 2; time++) {
     for (const json of [JSON.stringify(value), JSON.stringify(billing('one')), JSON.stringify(value)]) {

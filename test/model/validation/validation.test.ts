@@ -73,7 +73,7 @@ describe('a registration is taken', () => {
     });
   });
 
-  test('as it was read: what is read-only is ignored, whatever it says', () => {
+  test('as it was read: what is read-only is ignored, whatever its value', () => {
     const readOnly = {
       status: 'down',
       last_heartbeat: 5,
@@ -86,7 +86,7 @@ describe('a registration is taken', () => {
     expect(parse(readOnly)).toEqual(parse());
   });
 
-  test('with a tag or a dependency said twice said once, in the order of the first', () => {
+  test('with repeated tags and dependencies deduplicated, in the order of their first occurrence', () => {
     const { metadata } = parse({ metadata: { tags: ['b', 'a', 'b'], dependencies: ['x', 'y', 'x'] } });
     expect(metadata).toEqual({ tags: ['b', 'a'], dependencies: ['x', 'y'] });
   });

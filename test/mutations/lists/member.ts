@@ -57,7 +57,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/membership/founding.ts',
     search: 'if (!peer || peer.founded || ',
     replacement: 'if (!peer || ',
-    caughtBy: [{ test: 'test/member/membership/founding.test.ts', named: 'waits and says what to do when' }],
+    caughtBy: [{ test: 'test/member/membership/founding.test.ts', named: 'waits and explains what to do when' }],
   },
   {
     problem: 9,
@@ -234,7 +234,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/storage/files.ts',
     search: 'if (damagedTable) await this.discardDatabase();',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/leveldb-tables.test.ts', named: 'begins anew' }],
+    caughtBy: [{ test: 'test/storage/leveldb-tables.test.ts', named: 'is reset' }],
   },
   {
     problem: 34,
@@ -712,7 +712,7 @@ export const memberMutations: readonly Mutation[] = [
     search: '    checkLevel(featureLevel, this.#supportedLevel);\n',
     replacement: '',
     caughtBy: [
-      { test: 'test/member/membership/feature-levels.test.ts', named: 'stops, says what to do' },
+      { test: 'test/member/membership/feature-levels.test.ts', named: 'stops, explains what to do' },
       { simulatorSeeds: 10, from: levelsFrom },
     ],
   },

@@ -49,7 +49,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     title: 'Who stops takes out what another process has registered',
     search: 'return { name, id, leaseId, unconfirmed',
     replacement: 'return { name, id, leaseId: undefined as never, unconfirmed',
-    ...caughtByKeptTest('leaves to another process what that has registered'),
+    ...caughtByKeptTest('keeps the registration of another process'),
   },
   {
     ...kept,

@@ -93,7 +93,7 @@ test.skipIf(isSkipped)(
 );
 
 test.skipIf(isSkipped).for(['the proxy', 'one member'])(
-  'Patroni uses a secured cluster through %s as docs/patroni.md says, and stays the primary while its token is replaced',
+  'Patroni uses a secured cluster through %s as docs/patroni.md describes, and stays the primary while its token is replaced',
   { timeout: 600_000 },
   async (way) => {
     const { url, directory, caFile, shell } = await startSecuredMember();

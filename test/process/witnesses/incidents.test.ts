@@ -16,7 +16,7 @@ const isUp = ({ verdict }: Explanation): boolean => verdict?.state === 'up';
 const names = ({ summary }: Explanation, ...words: string[]): boolean => words.every((word) => summary.includes(word));
 const successes = ({ output }: Daemon, service: string): number => output.split(`${service} 200`).length - 1;
 
-test('every member tells of four incidents that only callers see, and of no healthy restart', { skip }, async () => {
+test('every member reports four incidents that only callers see, and no healthy restart', { skip }, async () => {
   const network = await Network.open();
   const members = await Promise.all(['m1', 'm2', 'm3'].map((name) => network.addHost(name)));
   const apps = await network.addHost('apps');

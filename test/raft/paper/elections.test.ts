@@ -4,7 +4,7 @@ import { entry, from, membership, restored } from '../harness/fixtures.ts';
 import { LoneCore } from '../harness/lone-core.ts';
 
 describe('leader election (paper, section 5.2)', () => {
-  test('a member starts as a follower and stays one while it hears a leader', () => {
+  test('a member starts as a follower and stays one while it receives messages from a leader', () => {
     const core = new LoneCore();
     expect(core.status).toMatchObject({ role: 'follower', leaderId: null, term: 0, leaderContactAgeTicks: null });
     for (let i = 0; i < 20; i++) {
@@ -18,7 +18,7 @@ describe('leader election (paper, section 5.2)', () => {
     expect(() => new LoneCore(restored(), { electionTicks: 2, heartbeatTicks: 2 })).toThrow('must be greater');
   });
 
-  test('a member that hears nobody for an election timeout begins an election', () => {
+  test('a member that receives no message for an election timeout begins an election', () => {
     const core = new LoneCore();
     core.tick(9);
     expect(core.status.role).toBe('follower');
@@ -82,7 +82,7 @@ describe('leader election (paper, section 5.2)', () => {
     expect(core.status.role).toBe('pre-candidate');
   });
 
-  test('election timeouts are drawn at random from one to two times the shortest, anew for each election', () => {
+  test('election timeouts are drawn at random from one to two times the shortest, separately for each election', () => {
     const draws = [3, 9, 0];
     const core = new LoneCore(restored(), { randomInteger: (bound) => (bound === 10 ? (draws.shift() ?? 0) : 0) });
     const ticksToAsk = () => {
@@ -135,7 +135,7 @@ describe('leader election (paper, section 5.2)', () => {
     expect(core.status.role).toBe('candidate');
   });
 
-  test('votes that come to somebody who does not campaign, or asked for pre-votes, mean nothing', () => {
+  test('votes are ignored by a member that does not campaign, or that requested pre-votes', () => {
     const core = new LoneCore();
     core.step(from.voteResponse({ term: 1 }));
     expect(core.status).toMatchObject({ role: 'follower', term: 1 });
@@ -185,7 +185,7 @@ describe('leader election (paper, section 5.2)', () => {
   test.each([
     ['an append', from.append({ term: 1 })],
     ['a heartbeat', from.heartbeat({ term: 1 })],
-  ])('a candidate follows whoever shows by %s that it won the same term', (_, message) => {
+  ])('a candidate follows a member that shows by %s that it won the same term', (_, message) => {
     const core = new LoneCore();
     core.campaign();
     core.step(message);
@@ -219,14 +219,14 @@ describe('leader election (paper, section 5.2)', () => {
     ['an answered heartbeat', from.heartbeatAnswer({ term: 7 })],
     ['a vote request', from.voteRequest({ term: 7, transfer: true, lastLogIndex: 9, lastLogTerm: 6 })],
     ['an append', from.append({ term: 7 })],
-  ])('a leader that hears of a later term from %s steps down', (_, message) => {
+  ])('a leader that learns of a later term from %s steps down', (_, message) => {
     const core = new LoneCore();
     core.leadOpened();
     core.step(message);
     expect(core.status).toMatchObject({ role: 'follower', term: 7 });
   });
 
-  test('whoever is behind is told of the present term, except by silence where nobody asked', () => {
+  test('a request with an old term gets the current term in reply, and other old messages are ignored', () => {
     const core = new LoneCore(restored({ term: 5 }));
     core.step(
       from.append(),
@@ -279,7 +279,7 @@ describe('leader election (paper, section 5.2)', () => {
     expect(cluster.up.filter(({ core }) => core.status().role === 'leader')).toHaveLength(1);
   });
 
-  test('a leader beats regularly while it has nothing else to say', () => {
+  test('a leader sends regular heartbeats while it has nothing else to send', () => {
     const core = new LoneCore();
     core.leadOpened();
     const beats: number[] = [];

@@ -24,7 +24,7 @@ describe('leadership transfer (dissertation, section 3.10)', () => {
     expect(core.take('timeout-now')).toHaveLength(1);
   });
 
-  test('one that did not hear is asked again when it answers a heartbeat', () => {
+  test('a successor that missed the request is asked again when it answers a heartbeat', () => {
     const core = new LoneCore();
     core.leadOpened();
     core.transferTo('b');
@@ -53,7 +53,7 @@ describe('leadership transfer (dissertation, section 3.10)', () => {
     expect(core.propose('x').ok).toBe(true);
   });
 
-  test('another successor may be named; the same one again does not begin anew', () => {
+  test('another successor may be named; the same one again does not restart the transfer', () => {
     const core = new LoneCore();
     core.leadOpened();
     core.transferTo('b');
@@ -71,7 +71,7 @@ describe('leadership transfer (dissertation, section 3.10)', () => {
     expect(core.status.transferTarget).toBeNull();
   });
 
-  test('the successor campaigns without asking first, and says by whose wish', () => {
+  test('the successor campaigns without a pre-vote', () => {
     const core = new LoneCore();
     core.step(from.append());
     core.take();
@@ -82,7 +82,7 @@ describe('leadership transfer (dissertation, section 3.10)', () => {
     ]);
   });
 
-  test('for such a campaign voters let go of the leader they hear', () => {
+  test('voters accept such a campaign although their leader is active', () => {
     const core = new LoneCore();
     core.step(from.append());
     core.take();

@@ -29,7 +29,7 @@ function change(core: LoneCore): void {
 const followed = (core: LoneCore) => core.status.progress.map(({ id, learner }) => (learner ? `${id} learns` : id));
 
 describe('a leader whose membership changes (dissertation, chapter 4)', () => {
-  test('sends the log to whoever is new, and gives it time to answer', () => {
+  test('sends the log to a new member, and gives it time to answer', () => {
     const core = leaderBeforeChange({ voters: ['0', 'a', 'b', 'c', 'd'] });
     core.tick(8);
     core.step(from.heartbeatAnswer({ term: 2 }));
@@ -44,7 +44,7 @@ describe('a leader whose membership changes (dissertation, chapter 4)', () => {
     expect(core.status.role).toBe('follower');
   });
 
-  test('forgets whoever has left, and ignores what it still says', () => {
+  test('forgets a member that has left, and ignores its later messages', () => {
     const core = leaderBeforeChange({ voters: ['a', 'b'] });
     change(core);
     core.propose('x');
@@ -75,7 +75,7 @@ describe('a leader whose membership changes (dissertation, chapter 4)', () => {
     expect(core.status.commitIndex).toBe(3);
   });
 
-  test('quorum recount: confirms reads anew', () => {
+  test('quorum recount: confirms reads again', () => {
     const core = leaderBeforeChange({ voters: ['a'] });
     core.read(7);
     expect(core.reads).toEqual([]);
@@ -116,7 +116,7 @@ describe('a leader whose membership changes (dissertation, chapter 4)', () => {
   });
 });
 
-describe('a leader that is told to change the membership', () => {
+describe('a leader that is asked to change the membership', () => {
   const next = { voters: ['a', 'b', 'd'], learners: [], joined: [] };
   const joint = membership({ voters: ['a', 'b', 'd'], votersOutgoing: ['a', 'b', 'c'] });
 

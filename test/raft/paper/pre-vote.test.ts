@@ -28,7 +28,7 @@ describe('pre-vote (dissertation, section 9.6)', () => {
     expect(core.only('pre-vote-response')).toMatchObject({ granted: false, term: 3 });
   });
 
-  test('a refusal tells the later term, which is then taken on', () => {
+  test('a refusal carries the later term, which is then adopted', () => {
     const core = new LoneCore(restored({ term: 2 }));
     core.timeOut();
     core.step(from.preVoteResponse({ granted: false, term: 6 }));
@@ -44,7 +44,7 @@ describe('pre-vote (dissertation, section 9.6)', () => {
     expect(taken.only('pre-vote-response')).toMatchObject({ granted: false, term: 5 });
   });
 
-  test('a leader that is heard again ends it', () => {
+  test('a new message from the leader ends it', () => {
     const core = new LoneCore();
     core.timeOut();
     core.step(from.heartbeat());
@@ -83,7 +83,7 @@ describe('pre-vote (dissertation, section 9.6)', () => {
 });
 
 describe('CheckQuorum (dissertation, section 6.2)', () => {
-  test('a leader says how long ago a quorum answered', () => {
+  test('a leader reports how long ago a quorum answered', () => {
     const core = new LoneCore();
     core.lead();
     core.tick(3);
@@ -99,7 +99,7 @@ describe('CheckQuorum (dissertation, section 6.2)', () => {
     expect(core.status.quorumContactAgeTicks).toBe(0);
   });
 
-  test('whoever does not lead says nothing about it', () => {
+  test('a member that does not lead reports no contact with a quorum', () => {
     expect(new LoneCore().status).toMatchObject({ quorumContactAgeTicks: null, termOpened: false, progress: [] });
   });
 
@@ -125,7 +125,7 @@ describe('CheckQuorum (dissertation, section 6.2)', () => {
     expect(core.status.role).toBe('follower');
   });
 
-  test('a leader that can speak and cannot hear gives way to one that can', () => {
+  test('a leader that can send but not receive is replaced by one that can do both', () => {
     const cluster = new Cluster();
     cluster.elect('a');
     cluster.extraElectionTicks.set('c', 9);

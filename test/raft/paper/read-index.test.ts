@@ -186,7 +186,7 @@ describe('ReadIndex on a follower (dissertation, section 6.4)', () => {
     expect([core.status.role, core.reads]).toEqual(['pre-candidate', [{ context: 7, index: null }]]);
   });
 
-  test('asked itself, it says that it does not lead', () => {
+  test('responds to a request that it is not the leader', () => {
     const core = new LoneCore();
     core.step({ type: 'read-index-request', from: 'b', to: 'a', term: 1, context: 55 });
     expect(core.only('read-index-response')).toMatchObject({ context: 55, index: null, term: 1 });

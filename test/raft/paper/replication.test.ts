@@ -5,7 +5,7 @@ import { LoneCore } from '../harness/lone-core.ts';
 const indexes = (entries: readonly { readonly index: number }[]) => entries.map(({ index }) => index);
 
 describe("the leader's side of log replication (paper, section 5.3)", () => {
-  test('its first entry opens its term, and goes to everybody while it is being written here', () => {
+  test('its first entry opens its term, and goes to all peers while it is being written here', () => {
     const core = new LoneCore(restored({ terms: [1], commitIndex: 1 }));
     core.campaign();
     core.member.writesAtOnce = false;
@@ -35,7 +35,7 @@ describe("the leader's side of log replication (paper, section 5.3)", () => {
     expect(core.propose('z')).toEqual({ ok: true, firstIndex: 4, term: 1 });
   });
 
-  test('what a majority has on disk is committed, applied, and told to all', () => {
+  test('what a majority has on disk is committed, applied, and announced to all', () => {
     const core = new LoneCore();
     core.leadOpened();
     core.propose('x');
@@ -132,7 +132,7 @@ describe("the leader's side of log replication (paper, section 5.3)", () => {
     expect(core.propose('yy').ok).toBe(false);
   });
 
-  test('a refused append is followed by one that starts where the hint says', () => {
+  test('a refused append is followed by one that starts at the hinted index', () => {
     const core = new LoneCore(restored({ terms: [1, 1, 4, 4, 5, 5, 6, 6, 6], term: 7 }));
     core.lead();
     core.step(from.refused(9, 9, 3, { term: 8 }));
@@ -188,7 +188,7 @@ describe("the leader's side of log replication (paper, section 5.3)", () => {
     expect(core.only('append-request', 'b')).toMatchObject({ prevLogIndex: 0, entries: [] });
   });
 
-  test('whoever does not lead has nothing to report to', () => {
+  test('a member that does not lead ignores reports about peers, and requests for a transfer', () => {
     const core = new LoneCore();
     core.core.reportUnreachable('b');
     core.core.snapshotFinished('b', 'completed', 3);

@@ -17,7 +17,7 @@ const membershipEntry = (index: number, term: number, value: Membership): Entry 
 });
 
 describe('membership', () => {
-  test('quorum recount: commits are counted anew by a new membership', () => {
+  test('quorum recount: commits are counted again by a new membership', () => {
     const core = new LoneCore(
       restored({
         membership: membership({ voters: ['a'], votersOutgoing: ['b', 'c'] }),

@@ -80,7 +80,7 @@ describe('reads', () => {
 });
 
 describe('disk', () => {
-  test('leader disk stall: a leader whose disk hangs steps down although everybody answers', () => {
+  test('leader disk stall: a leader whose disk hangs steps down although all peers respond', () => {
     const core = new LoneCore();
     core.leadOpened();
     core.member.writesAtOnce = false;

@@ -6,8 +6,9 @@ import { entriesOf, from, membership, restored } from '../harness/fixtures.ts';
 import { LoneCore } from '../harness/lone-core.ts';
 
 /*
- * Ways in which other implementations have failed, each as the shortest script of messages that shows it. The numbers
- * are those that the comments in src/raft/ name. A test here fails when the guard that such a comment stands at is gone.
+ * Each test is the shortest script of messages that shows a way in which other implementations have failed. A prefix
+ * such as "current-term commit" is a name from `knownProblems` in test/mutations/mutation.ts. Comments in src/raft/
+ * mark the guards with the same names, and a test fails if its guard is removed.
  */
 
 const membershipEntry = (index: number, term: number, value: Membership): Entry => ({
@@ -74,7 +75,7 @@ describe('votes and terms', () => {
     expect(core.only('vote-response').granted).toBe(false);
   });
 
-  test('vote persistence: a vote is said only when term and vote are on disk, in one write', () => {
+  test('vote persistence: a vote is sent only when term and vote are on disk, in one write', () => {
     const core = new LoneCore();
     core.member.writesAtOnce = false;
     core.step(from.voteRequest({ term: 3 }));
@@ -84,7 +85,7 @@ describe('votes and terms', () => {
     expect(core.only('vote-response').granted).toBe(true);
   });
 
-  test('vote persistence: a vote that was said survives a crash', () => {
+  test('vote persistence: a vote that was sent survives a crash', () => {
     const core = new LoneCore();
     core.step(from.voteRequest({ term: 3 }));
     core.restart();
@@ -114,7 +115,7 @@ describe('votes and terms', () => {
     expect(core.only('vote-response').granted).toBe(true);
   });
 
-  test('disruptive server: a member that hears its leader lets nobody raise the term', () => {
+  test('disruptive server: a member in contact with its leader lets nobody raise the term', () => {
     const core = new LoneCore();
     core.step(from.append({ term: 2 }));
     core.take();
@@ -123,14 +124,14 @@ describe('votes and terms', () => {
     expect([core.status.term, core.status.leaderId, core.take()]).toEqual([2, 'b', []]);
   });
 
-  test('disruptive server: a leader does not listen to whoever campaigns against it', () => {
+  test('disruptive server: a leader ignores a member that campaigns against it', () => {
     const core = new LoneCore();
     core.leadOpened();
     core.step(from.voteRequest({ term: 9, lastLogIndex: 9, lastLogTerm: 8 }));
     expect([core.status.role, core.status.term]).toEqual(['leader', 1]);
   });
 
-  test('disruptive server: a member that is cut off one way asks for ever and raises no term', () => {
+  test('disruptive server: a member that is cut off one way keeps requesting pre-votes and raises no term', () => {
     const cluster = new Cluster();
     cluster.elect('a');
     cluster.cut('a', 'c');

@@ -72,7 +72,7 @@ describe('a peer being probed', () => {
     expect(shape(peer)).toBe('probe 10..11');
   });
 
-  test('has no lost appends to be told of', () => {
+  test('keeps its state when it is reported as unreachable', () => {
     const peer = probing();
     peer.unreachable();
     expect(shape(peer)).toBe('probe 0..11');
@@ -111,7 +111,7 @@ describe('a peer being replicated to', () => {
     expect(shape(peer)).toBe('replicate 12..13');
   });
 
-  test('is told of a new commit index once, even when there are no entries', () => {
+  test('is sent a new commit index once, even when there are no entries', () => {
     const peer = replicating();
     expect(peer.needsEmptyAppend(10)).toBe(true);
     peer.appendSent(10, 0, 10);

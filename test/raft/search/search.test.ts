@@ -69,7 +69,7 @@ test('a search that cannot visit all states fails', () => {
   expect(() => search({ disks, events: { propose: 2 } }, 10)).toThrow('more than 10 states');
 });
 
-test('a search tells if an event of its budget never happens', () => {
+test('a search reports when an event of its budget never happens', () => {
   expect(search({ disks, events: { propose: 1 }, onlyAt: { propose: ['c'] } }, 10)).toEqual({
     states: 1,
     spentBudget: false,

@@ -572,7 +572,7 @@ describe('a catalog in which values are few again', () => {
     restore.mockRestore();
   });
 
-  test('finds those who were passed before their value became few when it looks again', () => {
+  test('finds the instances that were passed before their value became few when it looks again', () => {
     const world = fewAgain();
     const looking = world.completing();
     for (let slice = 0; slice < 10; slice++) looking.next();
@@ -605,7 +605,7 @@ describe('a catalog in which values are few again', () => {
 });
 
 describe('a catalog', () => {
-  test('knows what each service is as a whole, as looking at each of its instances tells', () => {
+  test('summarizes each service as a scan of its instances does', () => {
     const world = new RandomCatalog(5);
     for (let round = 0; round < 300; round++) {
       for (let step = world.random.integer(5); step >= 0; step--) world.step();
@@ -675,7 +675,7 @@ describe('a catalog', () => {
     [['unhealthy', 'unknown', 'up'], 'up', 1, 1],
     [['unhealthy', 'unknown', 'unhealthy'], 'unknown', 0, 2],
     [['unhealthy', 'unhealthy'], 'unhealthy', 0, 2],
-  ])('says that a service of instances that are %j is %s', (statuses, status, instances_up, instances_unhealthy) => {
+  ])('reports that a service of instances that are %j is %s', (statuses, status, instances_up, instances_unhealthy) => {
     const catalog = new Catalog();
     statuses.forEach((each, i) => {
       catalog.add(listed('svc', `i${i}`, i + 1, { status: each }));
@@ -689,7 +689,7 @@ describe('a catalog', () => {
     ]);
   });
 
-  test('tells of a service as before until it changes, whatever heartbeats come', () => {
+  test('returns the same object for a service until it changes, regardless of heartbeats', () => {
     const catalog = new Catalog();
     const first = listed('svc', 'one', 1, { registration: registration('svc', 'one', { dependencies: ['db'] }) });
     catalog.add(first);

@@ -16,7 +16,7 @@ function oneInstance() {
 }
 
 describe('an instance that is renewed', () => {
-  test('says everything that it said, but for its lease', () => {
+  test('keeps all its fields except its lease', () => {
     const catalog = oneInstance();
     const before = { ...catalog.byLease(1) };
     catalog.renew(1, at(10));
@@ -25,7 +25,7 @@ describe('an instance that is renewed', () => {
     expect(instancesOf(catalog, 'billing')).toEqual([catalog.byLease(1)]);
   });
 
-  test('stays for whoever added it', () => {
+  test('stays unchanged for the caller that added it', () => {
     const catalog = new Catalog();
     const added = listed('billing', '1', 1);
     const before = { ...added };
@@ -47,7 +47,7 @@ describe('an instance that is renewed', () => {
     'in a page behind a cursor': (catalog) => catalog.select({}, 10, 0, { name: 'billing', id: '0' }).instances,
   };
 
-  test.each(Object.entries(waysOut))('stays for whoever was given it %s', (_way, take) => {
+  test.each(Object.entries(waysOut))('stays unchanged for a caller that got it %s', (_way, take) => {
     const catalog = oneInstance();
     catalog.renew(1, at(10));
     const [given] = take(catalog);

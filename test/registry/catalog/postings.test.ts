@@ -22,7 +22,7 @@ describe('postings', () => {
     expect(postings.size).toBe(9);
   });
 
-  test('are incomplete from when they are few again until the last member is told of', () => {
+  test('are incomplete from when they are few again until the last member is restored', () => {
     const { postings, incomplete } = filled(9);
     for (let member = 8; member > limit; member--) postings.remove(member);
     expect(incomplete.size).toBe(0);
@@ -35,7 +35,7 @@ describe('postings', () => {
     expect(incomplete.size).toBe(0);
   });
 
-  test('are complete when those who were not told of are gone', () => {
+  test('are complete when the members that were not restored are gone', () => {
     const { postings, incomplete } = filled(9);
     for (let member = 8; member >= limit; member--) postings.remove(member);
     postings.restore(0);
@@ -45,7 +45,7 @@ describe('postings', () => {
     expect(incomplete.size).toBe(0);
   });
 
-  test('are not waited for when they become many before all are told of', () => {
+  test('are not waited for when they become many before all are restored', () => {
     const { postings, incomplete } = filled(9);
     for (let member = 8; member >= limit; member--) postings.remove(member);
     for (let member = 10; member < 15; member++) postings.add(member);
@@ -56,7 +56,7 @@ describe('postings', () => {
   });
 
   test.each([1, 2, 3])(
-    'of random history %i tell of nobody but the members, and of all when they were told',
+    'of random history %i list only members, and all members once they are restored',
     // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
     (seed) => {
       const random = new SeededRandom(seed);

@@ -53,7 +53,7 @@ const filters: readonly InstanceFilter[] = [
 ];
 
 test.each([1, 2, 3])(
-  'values of random history %i are counted, and their members known when few were told of',
+  'values of random history %i are counted, and their members known when they are few and restored',
   (seed) => {
     const random = new SeededRandom(seed);
     const { incomplete, values } = indexes();

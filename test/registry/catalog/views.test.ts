@@ -3,7 +3,7 @@ import { formatTimestamp, toRecord } from '../../../src/registry/catalog/views.t
 import { deadline } from '../../../src/registry/leases.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
-test('a record shows what the instance said of itself, its health, and times in UTC with milliseconds', () => {
+test('a record shows what the instance registered, its health, and times in UTC with milliseconds', () => {
   const machine = new MachineDriver();
   machine.register('billing', 'one', { owner: 'us' });
   machine.pass(1_234);

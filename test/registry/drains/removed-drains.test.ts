@@ -38,7 +38,7 @@ test('an operator of the environment can end the drain of an expired instance, a
   expect(machine.start('web-1', 1, leaseId).maintenance).toEqual({ draining: false, weight: 1 });
 });
 
-test('the history says when the limit drops a drain', () => {
+test('the history records when the limit drops a drain', () => {
   const machine = new DrainDriver(11, { tombstoneMax: 1 });
   const leaseId = expireParked(machine);
   expireParked(machine, 'web-2');

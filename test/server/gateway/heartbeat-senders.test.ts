@@ -7,7 +7,7 @@ import { startInFront, startInside } from '../../api/servers.ts';
 test.runIf(process.platform === 'linux').each([
   ['directly', startInside],
   ['through a gateway', startInFront],
-])('a member tells apart the senders of heartbeats that arrive %s', async (_, start) => {
+])('a member distinguishes the senders of heartbeats that arrive %s', async (_, start) => {
   const { url, fake, close } = await start();
   onTestFinished(close);
   const heartbeat = vi.spyOn(fake, 'heartbeat');

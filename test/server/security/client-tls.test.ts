@@ -29,7 +29,7 @@ function closing<Client extends ManifestClient | GrpcClient>(client: Client): Cl
 const optionsWith = (flags: Record<string, string>) =>
   readOptions({ flags: { 'cluster-secret': clusterSecret, ...flags }, environment: {} });
 
-test('both clients work with the CA, and say what is missing without it', async () => {
+test('both clients work with the CA, and report what is missing without it', async () => {
   const { url, grpc } = await started();
   const settings = { authToken: adminToken, retries: 0 };
   for (const client of [new ManifestClient(url, { ...settings, ca }), new GrpcClient(grpc, { ...settings, ca })]) {

@@ -21,7 +21,7 @@ test.each(seeds)(
   limitMs,
 );
 
-test('a day tells the same story every time', { timeout: limitMs }, async () => {
+test('a day has the same course every time', { timeout: limitMs }, async () => {
   const day = randomDay(new SimulatedRandom('fleet 33'));
   const tell = async () => (await live(day, keptPromises, false)).text;
   expect(await tell()).toBe(await tell());

@@ -167,7 +167,7 @@ describe('the importer', () => {
     expect(api.writes).toEqual([]);
   });
 
-  test('keeps the old slices if a new slice is refused, and says so once', async () => {
+  test('keeps the old slices if a new slice is refused, and reports that once', async () => {
     const { api, log, wake } = importing(() => [record('a', '192.0.2.1:1')]);
     api.failures.apply = forbidden;
     await until(() => api.writes).toEqual(['apply 1']);

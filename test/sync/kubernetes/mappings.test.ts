@@ -201,7 +201,7 @@ describe('the import', () => {
     '[fe80::1]',
     '[::ffff:127.0.0.1]',
     'db.example.com',
-  ])('omits the address %s, and says why', (host) => {
+  ])('omits the address %s, and explains why', (host) => {
     const records = [record('bad', `${host}:1`), record('good', '192.0.2.1:1')];
     expect(endpointsOf(records)).toEqual(['http 192.0.2.1 1 ready']);
     expect(importedSlices('k1', db, records).problems).toEqual([expect.stringMatching(/db\/bad: .* Register an /)]);

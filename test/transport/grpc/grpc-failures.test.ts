@@ -145,7 +145,7 @@ describe('a peer that is stopped while its connections stay open', () => {
     }
   });
 
-  it('is given up with what waits for it, is tried again without a trace, and hears what is sent once it goes on', async () => {
+  it('is given up with what waits for it, is tried again without a trace, and receives what is sent once it goes on', async () => {
     await members.closeAll();
     world = await grpcWorld({ ...quickTimings, keepaliveTimeMs: 400, keepaliveTimeoutMs: 400 });
     members = new Members(world);
@@ -336,7 +336,7 @@ describe('a server', () => {
     return encodeBatch({ sender: identityOf(nodeId), to: 'b', protocolVersion: PROTOCOL_VERSION, messages });
   }
 
-  it('ends a stream of bytes that are no batch, says so, and goes on with the others', async () => {
+  it('ends a stream of bytes that are no batch, reports that, and goes on with the others', async () => {
     const a = await members.start('a');
     await connected(a, 'b', b);
     const { stream, ended } = openStream();
@@ -347,7 +347,7 @@ describe('a server', () => {
     await eventually('a message of another stream', () => b.heard.numbers().includes(1));
   });
 
-  it('says from which machine a message came', async () => {
+  it('reports from which machine a message came', async () => {
     const a = await members.start('a');
     await connected(a, 'b', b);
     a.transport.send('b', numbered(1));
@@ -355,7 +355,7 @@ describe('a server', () => {
     expect([...b.heard.machines]).toStrictEqual(['127.0.0.1']);
   });
 
-  it('ends a stream on which a second member speaks, and hands on nothing of what follows', async () => {
+  it('ends a stream on which a second member sends, and delivers none of the later messages', async () => {
     const { stream, ended } = openStream();
     stream.write(batchOf('a', numbered(1)));
     stream.write(batchOf('c', numbered(2)));
@@ -382,7 +382,7 @@ describe('a server', () => {
     }
   });
 
-  it('skips messages of a kind that it does not know, and says so once for a stream', async () => {
+  it('skips messages of a kind that it does not know, and reports that once for a stream', async () => {
     const { stream, ended } = openStream();
     // Field 6 of the batch, a message whose only field has the number 999.
     const unknown = Buffer.from([0x32, 0x04, 0xba, 0x3e, 0x01, 0x78]);

@@ -50,7 +50,7 @@ function report(
 const verdictOf = (service: string) => inOneGo(findingVerdict(world.records, service));
 const problems = () => readsOf(world).overview.problems.map(({ service, kind }) => `${service} ${kind}`);
 
-test('every report says who saw which instance fail', async () => {
+test('every report shows who saw which instance fail', async () => {
   for (const caller of ['shop', 'portal']) report(caller, { 'billing-1': '503', 'billing-2': undefined });
   const text = '20 of 20 calls from portal and shop to billing-1 got 503. billing-2 answers them.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];

@@ -245,7 +245,7 @@ describe('the registry', () => {
     await expectWhy('api', 'registry', 'which is the likely cause');
   });
 
-  test('says so if the history does not reach back to the outage', async () => {
+  test('adds a note if the history does not reach back to the outage', async () => {
     stage.lapse('api');
     stage.history.reset(stage.state.position);
     const { began_at } = await expectWhy('api', undefined, 'does not reach back to the start of this outage');

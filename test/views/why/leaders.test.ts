@@ -74,7 +74,7 @@ test('names the election of the leader that remains when an upgrade merges two e
   expect((await stage.why('billing')).leaders).toMatchObject([{ instance: 'a', since }]);
 });
 
-test('says that no candidate can be elected', async () => {
+test('reports that no candidate can be elected', async () => {
   const stage = stageWith();
   stage.lapse('billing/b');
   stage.drain('billing/a');
@@ -88,7 +88,7 @@ test.each<[string, (stage: Incidents) => void]>([
   ['was drained by ops (10.0.0.8)', (stage) => stage.drain('billing/a')],
   ['was deregistered by ops (10.0.0.8)', (stage) => stage.stop('billing/a')],
   ['registered again', (stage) => stage.start('billing/a', confirming)],
-])('says that the election waits for the handover of a leader that %s', async (clause, depose) => {
+])('reports that the election waits for the handover of a leader that %s', async (clause, depose) => {
   const stage = stageWith(confirming);
   depose(stage);
   expect(await textsOf(stage)).toEqual([
@@ -97,7 +97,7 @@ test.each<[string, (stage: Incidents) => void]>([
   ]);
 });
 
-test('says which instance led at an earlier time', async () => {
+test('reports which instance led at an earlier time', async () => {
   const stage = stageWith();
   const at = stage.now;
   stage.wait(5);

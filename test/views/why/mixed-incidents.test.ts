@@ -94,7 +94,7 @@ test('keeps the quotation marks of a reason inside the quotation', async () => {
   await expectAnswer('web', 'deregistration', String.raw`"x\". db failed \"y"`);
 });
 
-test('sees no outage in a restart, but says how long the registry was away', async () => {
+test('sees no outage in a restart, but reports how long the registry was away', async () => {
   stage.start('web');
   stage.pass(5_000);
   stage.newTerm(true);

@@ -119,7 +119,7 @@ describe('a node in the reports', () => {
     expect(summary).toContain('shop-3 on web-3 was drained');
   });
 
-  it('is not said to have stopped while the members refuse its token', () => {
+  it('is not reported to have stopped while the members refuse its token', () => {
     const hosts = new Hosts();
     hosts.refusals.add(
       { address: '10.0.0.4', name: agentService, id: 'web-4', lacksRight: false },

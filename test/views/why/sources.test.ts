@@ -63,7 +63,7 @@ test('names the source that reported an instance as unhealthy, removed it or dra
   await expectWhy('drain', 'was drained by source prod');
 });
 
-test('says that the source was not renewed, and not that the instance failed', async () => {
+test('reports that the source was not renewed, and not that the instance failed', async () => {
   stayAway(601);
   await expectWhy('source', 'db has been unknown since');
   await expectWhy('source', 'The source prod was not renewed, so the status of instance prod-1 became unknown.');

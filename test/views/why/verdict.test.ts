@@ -20,7 +20,7 @@ test('states the recorded failure first, and calls the release likely', async ()
   );
 });
 
-test('says that two addresses use one id', async () => {
+test('reports that two addresses use one id', async () => {
   for (const host of [1, 2, 1, 2, 1]) {
     const record = { ...registration('basket', 'one'), interfaces: { REST: `http://10.0.0.${host}:80` } };
     stage.apply({ type: 'register', registration: record, validateDependencies: false });

@@ -34,7 +34,7 @@ test("only a caller's own token creates or ends the sessions of another live nod
   await succeed(agent, undefined, ['PUT', `/session/destroy/${ID}`]);
 });
 
-test('an agent whose token has moved to its new name says how to remove the old node', async () => {
+test('an agent whose token has moved to its new name explains how to remove the old node', async () => {
   const token = await apis.secured.create('moved', { node: 'db-2' });
   const host = await new TestHost(apis.secured, { nodeName: 'db-2', tokens: { agent: token, default: token } }).start();
   await apis.secured.ask(adminToken, 'PATCH', '/v1/tokens/moved', { node: 'db-3' });

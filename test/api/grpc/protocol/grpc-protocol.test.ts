@@ -81,7 +81,7 @@ describe.each(servers)('the server %s', (_whose, start) => {
     expect(error?.details).not.toContain('secret');
   });
 
-  test('tells the handler when the deadline has passed', async () => {
+  test('notifies the handler when the deadline has passed', async () => {
     const cancelled = once(waitingCall, 'cancelled');
     const { error } = await call('wait', new Metadata(), Date.now() + 2_000);
     expect(error).toMatchObject({ code: grpcStatus.DEADLINE_EXCEEDED });

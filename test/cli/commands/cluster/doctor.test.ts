@@ -178,7 +178,7 @@ test('a bundle replaces an earlier bundle, but no other file', async () => {
   expect(readFileSync(file, 'utf8')).toBe('{"node-id": "node-1"}');
 });
 
-test('does not speak of tolerated failures without a leader', async () => {
+test('does not mention tolerated failures without a leader', async () => {
   reported = servers.map(() => ({ role: 'waiting' }));
   responses = servers.map(() => ({ leader: null, failures_tolerated: 0, advice: 'Restore a backup.' }));
   expect(await complaints()).toEqual([
@@ -294,7 +294,7 @@ test('a reminder for the next start is a warning, and hides no problem of its me
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-2: problem: .*: The disk of node-2 is slow\.$/)]);
 });
 
-test('status and doctor say that a member without a leader answers from its disk', async () => {
+test('status and doctor report that a member without a leader answers from its disk', async () => {
   const fromDisk = finding('serving-from-disk', ['node-1'], '2026-03-02T14:02:11.204Z', 9 * 60_000);
   responses[0] = { leader: null, findings: [finding('no-majority', ['node-2', 'node-3'], false), fromDisk] };
   const { out } = await run(['status', '--url', urls[0] ?? '']);

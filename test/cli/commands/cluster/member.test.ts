@@ -73,7 +73,7 @@ test('join does not use an invitation for a data directory that has data', async
   expect([code, err]).toEqual([1, expect.stringContaining('is not empty')]);
 });
 
-test('join says how to start the member that a data directory already has', async () => {
+test('join explains how to start the member that a data directory already has', async () => {
   const config = join(folder, 'options.json');
   writeFileSync(config, '{}');
   const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;
@@ -172,7 +172,7 @@ test('a removal that one member may have received is not reported as refused', a
   expect([code, err]).toEqual([4, expect.stringMatching(/broke the connection.*\n.*may still/)]);
 });
 
-test('errors say what is wrong, without hints that do not help', async () => {
+test('errors report what is wrong, without hints that do not help', async () => {
   expect(await member(secret, 'remove', 'node-9')).toMatchObject({
     code: 3,
     err: 'error: There is no member "node-9".\n',
@@ -255,7 +255,7 @@ test.each([
     'node-2 is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n',
   ],
 ])(
-  'drain asks the member itself and says whether it can stop (%i tolerated, advice %s)',
+  'drain asks the member itself and reports whether it can stop (%i tolerated, advice %s)',
   async (tolerated, advice, text) => {
     const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
     const start = (node: string) =>
@@ -346,7 +346,7 @@ test('a removal that one member could not confirm is not reported as a wrong nam
   expect([code, err]).toEqual([4, `error: ${body.message}\n`]);
 });
 
-test('a backup whose connection breaks says so, and leaves no file', async () => {
+test('a backup whose connection breaks reports the failure, and leaves no file', async () => {
   const server = createServer((_request, response) => response.write('part', () => response.destroy()));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
@@ -407,7 +407,7 @@ test.each([
   expect([code !== 0, err.includes('node-2 could not start again')]).toEqual([isRefused, isRefused]);
 });
 
-test('a member that has just started is asked after one that has heard from the others', async () => {
+test('a member that has just started is asked after one that has received reports from the others', async () => {
   const heard = statusOf().members.map((each) => ({ ...each, reachable: true, last_contact_ms: 5 }));
   const started = await ScriptedMember.start(() => ({ body: statusOf() }));
   const other = await ScriptedMember.start(() => ({

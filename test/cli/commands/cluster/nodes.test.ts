@@ -17,7 +17,7 @@ function host(name: string, address: string, more: Partial<HostedInstance> = {})
   return call(registry.url, 'PUT', '/v1/agent/hosted', { node, service: null, checks: [], maintenance: null, ...more });
 }
 
-it('says that no machine runs an agent', async () => {
+it('reports that no machine runs an agent', async () => {
   expect(await command('nodes', '--json')).toMatchObject({ code: 0, out: '[]\n' });
   expect(await command('nodes')).toMatchObject({ code: 0, out: '' });
 });

@@ -54,7 +54,7 @@ describe('a start that failed', () => {
     });
   });
 
-  it('finds the port in the words of a library that only says it there', () => {
+  it('finds the port in the error message of a library that reports it only there', () => {
     expect(explain(new Error('Failed to bind 127.0.0.1:8503: EADDRINUSE'))).toMatchObject({
       message: 'port 8503 is in use',
       hint: expect.stringContaining('--peer-port'),
@@ -71,7 +71,7 @@ describe('a start that failed', () => {
     ['a data directory that cannot be made', new DirectoryError('No space.', null), '--data-dir'],
     ['a folder that is closed to this user', new DirectoryError('No permission.', null, '/srv'), '(x) on /srv'],
     ['data that is in use', new StorageLockedError('The data is locked.'), '--data-dir'],
-  ])('because of %s says what to do', (_what, error, hint) => {
+  ])('because of %s explains what to do', (_what, error, hint) => {
     const explained = explain(error);
     expect(explained).toBeInstanceOf(CommandError);
     expect(explained.exitCode).toBe(1);

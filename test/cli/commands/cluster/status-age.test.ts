@@ -42,6 +42,6 @@ test('prints the age of the services if no member is current', async () => {
   expect(await statusWith(old)).toMatch(/the services can be 50 ?s old\.\n\n8 of 8 instances up/);
 });
 
-test('says why the services are missing', async () => {
+test('reports why the services are missing', async () => {
   expect(await statusWith('far-behind')).toContain('so the state of the services is not shown.');
 });

@@ -59,7 +59,7 @@ describe('register', () => {
 
   afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-  it('sends what the flags say and prints the id of the instance', async () => {
+  it('sends what the flags specify and prints the id of the instance', async () => {
     const { url } = await registry(created);
     const { code, out } = await run([
       ...['register', 'billing', '--id', 'b-1', '--version', '2.1.0', '--url', url],
@@ -189,7 +189,7 @@ describe('register', () => {
     ['a time that is a word', ['a', '--remove-after', 'soon'], '--remove-after must be a number of seconds'],
     ['a file that is not there', ['--file', '/nowhere/at/all.json'], '--file /nowhere/at/all.json cannot be read'],
     ['an input that is no record', ['--file', '-'], '--file - is not valid JSON'],
-  ])('refuses %s before it asks anybody', async (_what, args, message) => {
+  ])('refuses %s before it sends a request', async (_what, args, message) => {
     const { url } = await registry(created);
     const { code, out, err } = await run(['register', ...args, '--url', url], { input: 'not json' });
     expect({ code, out }).toEqual({ code: 2, out: '' });
@@ -210,7 +210,7 @@ describe('register', () => {
 });
 
 describe('deregister', () => {
-  it('removes one instance and says so', async () => {
+  it('removes one instance and prints a confirmation', async () => {
     const { url } = await registry({ body: { message: 'Done.', deregistered_at: '' } });
     expect(await run(['deregister', 'a', 'a-1', '--url', url])).toEqual({
       code: 0,
@@ -360,7 +360,7 @@ hint: to reach the cluster, use --url ${working.url}`;
     expect({ code, err }).toEqual({ code: 4, err: `error: node-1 has no leader${isNamed ? more : ''}\n` });
   });
 
-  it('says that the member waits, not that the cluster has no leader', async () => {
+  it('reports that the member waits, not that the cluster has no leader', async () => {
     const status = statusOf(null);
     const members = status.members.map((member) => (member.id === 'node-1' ? { ...member, role: 'waiting' } : member));
     const { url } = await registry({ body: { ...status, members } });
@@ -384,7 +384,7 @@ hint: to reach the cluster, use --url ${working.url}`;
     ]);
   });
 
-  it('says only once that another member has no leader', async () => {
+  it('reports only once that another member has no leader', async () => {
     const electing = { ...statusOf(null), node: 'node-2', advice: 'no leader: the members are electing one' };
     const members = await Promise.all([electing, statusOf()].map((body) => ScriptedMember.start(() => ({ body }))));
     const urls = members.map(({ url }) => url);
@@ -427,7 +427,7 @@ hint: to reach the cluster, use --url ${working.url}`;
     expect(err).not.toContain('manifest status');
   });
 
-  it('prints what the member said as JSON', async () => {
+  it('prints the response of the member as JSON', async () => {
     const { url } = await registry({ body: statusOf() });
     expect(JSON.parse((await run(['status', '-o', 'json', '--url', url])).out)).toMatchObject(statusOf());
   });

@@ -81,7 +81,7 @@ it.each([
   ],
   [['billing', 'billing-1', '--weight', '0'], 2, '--weight must be a whole number, at least 1, not "0"'],
   [['billing', 'billing-1', '--weight', '70000'], 2, 'weight must be at most 65535'],
-])('says what is wrong with %j', async (args, code, message) => {
+])('reports what is wrong with %j', async (args, code, message) => {
   expect(await drain(...args)).toMatchObject({ code, err: expect.stringContaining(message) });
 });
 
@@ -93,11 +93,11 @@ it.each([['get'], ['drain'], ['update', '--tag', 'core'], ['deregister']])(
   },
 );
 
-it('says how to find a missing id', async () => {
+it('explains how to find a missing id', async () => {
   expect(await drain('billing')).toMatchObject({ code: 2, err: expect.stringContaining('chora-manifest get billing') });
 });
 
-it('says that options belong after the command', async () => {
+it('explains that options belong after the command', async () => {
   const { code, err } = await run(['--url', registry.url, 'drain', 'billing', 'billing-1']);
   expect([code, err]).toEqual([2, expect.stringContaining('write options after the command')]);
 });

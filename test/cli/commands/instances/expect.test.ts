@@ -31,7 +31,7 @@ it('status begins with a lost service, and expect ends the alarm in any shell', 
   expect((await cli('history', 'shop')).out).toBe('');
 });
 
-it('expect says so if the service still needs attention', async () => {
+it('expect warns if the service still needs attention', async () => {
   await using registry = await startMemberWith([]);
   vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
   onTestFinished(() => void vi.unstubAllEnvs());

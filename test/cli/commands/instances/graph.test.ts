@@ -28,7 +28,7 @@ async function graph(body: unknown, ...args: readonly string[]) {
 const shop = graphOf({ web: ['billing', 'stock'], billing: ['store'], stock: ['store', 'mail'], store: [], lone: [] });
 
 describe('graph', () => {
-  it('draws a tree from those on that nobody depends on, each service told once', async () => {
+  it('draws a tree from the services without dependents, and expands each service once', async () => {
     const { code, out } = await graph(graphOf({ web: ['a', 'b'], a: ['c'], b: ['a', 'c'], c: [], lone: [] }));
     expect(code).toBe(0);
     expect(out.split('\n')).toEqual([

@@ -101,7 +101,7 @@ describe('history', () => {
     expect(member.last.url.searchParams.get('since')).toBe('2026-01-01T00:00:11.000Z');
   });
 
-  it.each(['--since', '--until'])('tells a script, too, that the history begins after %s', async (flag) => {
+  it.each(['--since', '--until'])('also reports to a script that the history begins after %s', async (flag) => {
     await start([]);
     const result = await history([flag, '2025-12-31T00:00:00Z', '-o', 'json']);
     expect(result).toEqual({ code: 0, out: '[]\n', err: `The history begins at ${beginsAt}.\n` });
@@ -128,7 +128,7 @@ describe('history', () => {
     ]);
   });
 
-  it('shows as many changes as requested, and says if there are more', async () => {
+  it('shows as many changes as requested, and reports whether there are more', async () => {
     await start(Array.from({ length: 2_500 }, (_, i) => change(2_500 - i)));
     const shown = async (...args: string[]) => {
       const { out, err } = await history([...args, '-o', 'json'], true);

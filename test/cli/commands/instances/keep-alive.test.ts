@@ -280,7 +280,7 @@ describe('register --keep-alive', () => {
       [['register', 'a', '--stop-signal', 'SIGQUIT'], '--stop-signal needs --keep-alive'],
       [[...flags, '--stop-signal', 'QUIT', '--', 'true'], '--stop-signal must be a signal such as SIGQUIT'],
       [[...flags, '--stop-signal', 'SIGKILL', '--', 'true'], '--stop-signal must be a signal such as SIGQUIT'],
-    ])('says what is wrong with %j', async (line, message) => {
+    ])('reports what is wrong with %j', async (line, message) => {
       expect(await run(line)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
     });
   });

@@ -122,7 +122,7 @@ describe('list', () => {
     expect(member.requests.map(({ url }) => url.search)).toEqual(['?limit=1000&offset=7', '?limit=200&cursor=1007']);
   });
 
-  it('tells a person at a terminal how to go on past its limit, and a script nothing', async () => {
+  it('prints how to continue past its limit at a terminal, but not for a script', async () => {
     const { url } = await registry({ body: [recordOf('a', 'a-1')], headers: { 'x-total-count': '9' } });
     const args = ['list', '--limit', '1', '--offset', '2', '--url', url];
     const { out, err } = await run(args, { isTerminal: true });
@@ -131,14 +131,14 @@ describe('list', () => {
     expect((await run(args)).err).toBe('');
   });
 
-  it('prints nothing when nothing matches, says so at a terminal only, and ends well', async () => {
+  it('succeeds without output when nothing matches, and prints a note only at a terminal', async () => {
     const { url } = await registry({ body: [] });
     expect(await run(['list', '--url', url])).toEqual({ code: 0, out: '', err: '' });
     const { out, err } = await run(['list', '--url', url], { isTerminal: true });
     expect({ out, err }).toEqual({ out: '', err: 'No matching instances.\n' });
   });
 
-  it('says where to find instances that are down', async () => {
+  it('explains where to find instances that are down', async () => {
     const { url } = await registry({ body: [] });
     const { err } = await run(['list', '--status', 'down', '--url', url], { isTerminal: true });
     expect(err).toContain('run "chora-manifest history --status down"');
@@ -149,7 +149,7 @@ describe('list', () => {
     ['--limit', 'all'],
     ['--offset', '-1'],
     ['--metadata', 'zone'],
-  ])('refuses %s %s before it asks anybody', async (flag, value) => {
+  ])('refuses %s %s before it sends a request', async (flag, value) => {
     const member = await registry({ body: [] });
     const { code, err } = await run(['list', flag, value, '--url', member.url]);
     expect(code).toBe(2);

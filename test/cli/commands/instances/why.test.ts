@@ -73,7 +73,7 @@ it('escapes the text of clients, and fits a terminal', async () => {
   expect(out.split('\n').filter((line) => line.length > 100 || /[\p{Cc}\p{Bidi_Control}]/u.test(line))).toEqual([]);
 });
 
-it('says that a member of an earlier release cannot explain outages', async () => {
+it('reports that a member of an earlier release cannot explain outages', async () => {
   const { code, err } = await why({ status: 404, body: { error: 'not_found', message: 'No such path.' } });
   expect([code, err]).toEqual([1, expect.stringContaining('earlier release')]);
 });

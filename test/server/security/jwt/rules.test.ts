@@ -235,7 +235,7 @@ test('a rule for people without an audience refuses a token that another client 
   }
 });
 
-test('the refusal says when the token lacks a claim altogether', async () => {
+test('the refusal reports when the token lacks a claim altogether', async () => {
   expect((await identify([{ claims: { groups: 'ops' } }])).message).toContain('The token has no claim groups');
 });
 
