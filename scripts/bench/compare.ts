@@ -159,7 +159,7 @@ function describe(values: Round): string {
 }
 
 /** A run in which an election fell says nothing about the operation: it is done again, so often at most. */
-const mostAttempts = 3;
+const maxAttempts = 3;
 
 async function measureUnderOneLeader(
   stage: Stage,
@@ -175,7 +175,7 @@ async function measureUnderOneLeader(
       (found) => ({ found }),
       (error: Error) => ({ error }),
     );
-    if ((await system.term()) === term || attempt === mostAttempts) {
+    if ((await system.term()) === term || attempt === maxAttempts) {
       if ('error' in measured) throw measured.error;
       return measured.found;
     }

@@ -27,8 +27,8 @@ const shortTtl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 };
 const registrationsAtOnce = 50;
 
 /** The most tags, dependencies or interfaces of a record, and its size as JSON. */
-const mostValues = 256;
-const mostBytes = 10_000;
+const maxValues = 256;
+const maxBytes = 10_000;
 
 /** What a member lists while it is measured. */
 export interface Fleet {
@@ -59,16 +59,16 @@ function filled(body: RegistrationBody, i: number): RegistrationBody {
   const { tags = [], dependencies = [], ...metadata } = body.metadata ?? {};
   const fill = (own: readonly string[], prefix: string, first = 0) => [
     ...own,
-    ...Array.from({ length: mostValues - own.length }, (_, k) => `${prefix}${(first + k).toString(36)}`),
+    ...Array.from({ length: maxValues - own.length }, (_, k) => `${prefix}${(first + k).toString(36)}`),
   ];
   const full = {
     ...body,
     interfaces: Object.fromEntries(
       fill(Object.keys(body.interfaces), 'i').map((type) => [type, body.interfaces[type] ?? 'a']),
     ),
-    metadata: { ...metadata, tags: fill(tags, 't', i * mostValues), dependencies: fill(dependencies, 'd') },
+    metadata: { ...metadata, tags: fill(tags, 't', i * maxValues), dependencies: fill(dependencies, 'd') },
   };
-  const zeros = Array<number>(Math.floor((mostBytes - JSON.stringify(full).length) / 2)).fill(0);
+  const zeros = Array<number>(Math.floor((maxBytes - JSON.stringify(full).length) / 2)).fill(0);
   return { ...full, metadata: { ...full.metadata, zeros } };
 }
 

@@ -6,7 +6,7 @@ import type { System } from './systems/system.ts';
 import { batchSize, heartbeatStream, registerEtcd, registerGrpc } from './workloads.ts';
 
 const inFlight = 256;
-const longestMs = 1_800_000;
+const maxMs = 1_800_000;
 
 /** After a longer load, the first instances can be unhealthy, which adds revisions. */
 const exactForSeconds = 25;
@@ -29,7 +29,7 @@ export async function registerAll(stage: Stage, system: System, count: number): 
     targets: system.grpcTargets,
     request,
     inFlight: Math.min(inFlight, count),
-    durationMs: longestMs,
+    durationMs: maxMs,
     requests: count,
     numbers: { first: 0, count },
   };
@@ -47,7 +47,7 @@ export async function renewAll(stage: Stage, { name, grpcTargets: targets }: Sys
   const renew = async () => {
     const request = await probed(targets[0] ?? '', heartbeatStream('batch'), { less: 0, more: 0 });
     const numbers = { first: 0, count: requests };
-    return stage.load({ targets, request, inFlight: 12, durationMs: longestMs, requests, numbers });
+    return stage.load({ targets, request, inFlight: 12, durationMs: maxMs, requests, numbers });
   };
   // A cluster that was stopped until now can hold an election, during which heartbeats fail.
   await waitFor(async () => stage.signal.aborted || renew(), {

@@ -7,14 +7,14 @@ import type { Request } from './requests.ts';
 export const ways = ['many', 'unread', 'trickled', 'half-sent', 'cancelled', 'pipelined'] as const;
 export type Way = (typeof ways)[number];
 
-const mostConnections = 3_000;
+const maxConnections = 3_000;
 const callsPerConnection = 100;
 
 /** With more long responses, the member closes the oldest. */
 const trickledRequests = 7;
 
 /** The attack opens no connection while this process has this many bytes left to send. */
-const mostUnsentBytes = 64 * 1024 * 1024;
+const maxUnsentBytes = 64 * 1024 * 1024;
 
 /** Opens connections with hostile requests for a while. They stay open until it is closed. */
 export class Attack {
@@ -38,7 +38,7 @@ export class Attack {
     const isSlow = this.#way === 'trickled';
     while (!signal.aborted) {
       const unsentBytes = [...this.#open.values()].reduce((sum, unsent) => sum + unsent(), 0);
-      if (unsentBytes < mostUnsentBytes && this.#open.size < mostConnections) {
+      if (unsentBytes < maxUnsentBytes && this.#open.size < maxConnections) {
         if (api === 'grpc') this.#sendCalls(isSlow ? 1 : callsPerConnection);
         else for (let i = 0; i < (isSlow ? 1 : 25); i++) this.#sendRequest();
       }
@@ -80,7 +80,7 @@ export class Attack {
     const settings = way === 'many' ? {} : { initialWindowSize: 0 };
     const options = { createConnection: () => socket, settings, maxSessionMemory: 1_000 };
     const session = http2.connect('http://localhost', options).on('error', () => {});
-    for (let i = 0; i < count && unsentBytes < mostUnsentBytes / 8; i++) {
+    for (let i = 0; i < count && unsentBytes < maxUnsentBytes / 8; i++) {
       const { path, headers, bytes, isStream } = this.#next();
       const head = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...headers };
       const call = session.request(head).on('error', () => {});

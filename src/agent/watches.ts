@@ -30,7 +30,7 @@ const waitSeconds = 300;
 /** A member adds up to a sixteenth to the wait. */
 const readTimeoutMs = 1.25 * waitSeconds * 1_000;
 const firstBackoffMs = 500;
-const longestBackoffMs = 15_000;
+const maxBackoffMs = 15_000;
 /** This keeps a watch from spinning if responses arrive at once without a change. */
 const leastRepeatMs = 250;
 
@@ -96,7 +96,7 @@ async function follow(running: Running, agent: URL, options: WatchOptions): Prom
       if (failures === 0) logger.warn({ ...place(), cause: errorText(error) }, 'a watch cannot read, and keeps trying');
       // The cluster may return with lower indexes, so the next read must not wait for the old index.
       index = '';
-      const pauseMs = backoffMs(firstBackoffMs, longestBackoffMs, failures++);
+      const pauseMs = backoffMs(firstBackoffMs, maxBackoffMs, failures++);
       await sleep(facilities, jittered(pauseMs, facilities.random()), signal);
       continue;
     }

@@ -9,12 +9,12 @@ import { RegistrationMemory } from './registration-memory.ts';
  * Longer JSON is cached in a Buffer, outside the heap. No quota counts the cache, and long strings would add 50 % to
  * the heap that the state uses.
  */
-const mostCharactersInHeap = 1_000;
+const maxCharactersInHeap = 1_000;
 
 /** Caches the JSON of each registration without its closing brace, so that further fields can be appended. */
 const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
   const json = JSON.stringify(registration).slice(0, -1);
-  return json.length > mostCharactersInHeap ? forCache(Buffer.from(json)) : json;
+  return json.length > maxCharactersInHeap ? forCache(Buffer.from(json)) : json;
 });
 
 /** Returns the same text as `JSON.stringify(record)`. The fields that the registry sets need no escaping. */
@@ -47,7 +47,7 @@ function textOf(record: InstanceRecord): string {
   const known = shortTexts.get(record);
   if (known !== undefined) return known;
   const text = recordJson(record);
-  if (text.length <= mostCharactersInHeap) shortTexts.set(record, text);
+  if (text.length <= maxCharactersInHeap) shortTexts.set(record, text);
   return text;
 }
 

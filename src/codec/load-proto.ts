@@ -20,7 +20,7 @@ export interface MessageCodec<T extends object> {
  * The most tags, lengths and 32-bit numbers that one message may have. A field takes about two. Members send batches of
  * 64 KiB, or one longer message with at most 10,000 fields.
  */
-const mostNumbers = 100_000;
+const maxNumbers = 100_000;
 
 /**
  * A protobuf reader that returns 64-bit integers as numbers. It also limits the number of fields, because two bytes of
@@ -34,7 +34,7 @@ class PlainReader extends protobuf.BufferReader {
     super(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
     this.#isStrict = isStrict;
     // The strict mode reads log entries. They must always be applied, so their number of fields is not limited.
-    this.#numbersLeft = isStrict ? bytes.length + 1 : mostNumbers;
+    this.#numbersLeft = isStrict ? bytes.length + 1 : maxNumbers;
   }
 
   override uint32(): number {

@@ -1,7 +1,7 @@
 import { type CheckBody, type CheckStatus, maxThreshold, type thresholdFields } from '../model/checks/checks.ts';
 import type { ConsulCheck, ConsulService } from '../model/compat.ts';
 import { RegistryError } from '../model/errors.ts';
-import { longestTtlSeconds } from '../model/lease-times.ts';
+import { maxTtlSeconds } from '../model/lease-times.ts';
 import { checkJson } from '../model/validation/json-values.ts';
 import { Fields, invalid } from './fields.ts';
 import * as known from './known-fields.ts';
@@ -192,7 +192,7 @@ function probeIn(fields: Fields): CheckBody {
   if (ttl > 0 && !kind) return { type: 'ttl', timeout: ttl };
   if (!kind || every === 0) throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP and GRPC.');
   const interval = Math.max(1, every);
-  const timeout = Math.min(fields.seconds('Timeout') || defaultTimeoutSeconds, longestTtlSeconds);
+  const timeout = Math.min(fields.seconds('Timeout') || defaultTimeoutSeconds, maxTtlSeconds);
   // A target without a host, such as ":8080", means localhost in Consul.
   const target = fields.text(kind).replace(/^(https?:\/\/)?:(?![^/]*@)/i, '$1localhost:');
   const probe = { target, interval, timeout, ...thresholdsIn(fields) };

@@ -40,7 +40,7 @@ const forms = {
 } as const;
 
 /** `TextNumbers` forgets its texts when it knows this many, because a larger map blocks the event loop when it grows. */
-const mostKnownTexts = 32_768;
+const maxKnownTexts = 32_768;
 
 /** Numbers the texts that a snapshot or a page writes only once, in the order of their first use. */
 export class TextNumbers {
@@ -51,7 +51,7 @@ export class TextNumbers {
   take(text: string): number | undefined {
     const known = this.#known.get(text);
     if (known !== undefined) return known;
-    if (this.#known.size === mostKnownTexts) this.#known.clear();
+    if (this.#known.size === maxKnownTexts) this.#known.clear();
     this.#known.set(text, this.#count++);
     return undefined;
   }

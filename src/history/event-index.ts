@@ -63,7 +63,7 @@ export function decodeIndexRow(firstRevision: number, row: Buffer): IndexRow {
  * A query for more services is not narrowed by name, because looking for each would take longer than decoding the
  * events.
  */
-const mostServices = 16;
+const maxServices = 16;
 
 /** The conditions of a query that the index can test: service names, an instance id, the region, and a time range. */
 export class IndexSearch {
@@ -80,7 +80,7 @@ export class IndexSearch {
   constructor(query: HistoryQuery) {
     const { services = [], instance_id } = query;
     [this.sinceMs, this.#untilMs] = timesOf(query);
-    this.names = instance_id !== undefined ? [instance_id] : services.length <= mostServices ? services : [];
+    this.names = instance_id !== undefined ? [instance_id] : services.length <= maxServices ? services : [];
     this.#isLocal = datacenterOf(query) === localDatacenter;
     const hashed = this.#isLocal ? this.names : this.names.flatMap((name) => [name, copyPrefix + name]);
     this.#hashes = hashed.map((name) => {

@@ -3,7 +3,7 @@ import { type Frame, withoutPadding } from './frame-reader.ts';
 import { frameFlag, frameType } from './frames.ts';
 
 /** The most CONTINUATION frames that one field block may have (CVE-2024-27316). A frame has at most 16 KiB. */
-const mostContinuations = 16;
+const maxContinuations = 16;
 
 export interface FieldBlock {
   readonly streamId: number;
@@ -59,7 +59,7 @@ export class FieldBlocks {
 
   #add(part: Buffer): void {
     this.#bytes += part.length;
-    if (this.#parts.length > mostContinuations) {
+    if (this.#parts.length > maxContinuations) {
       throw new ConnectionError(errorCode.enhanceYourCalm, 'a field block is too long');
     }
     this.#parts.push(Buffer.from(part));

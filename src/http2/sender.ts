@@ -28,7 +28,7 @@ const fullBytes = 64 * 1024;
  * never reads could exhaust memory (section 10.5). This many frames take more than `fullBytes`, so sending responses
  * alone never reaches the limit.
  */
-const mostControlFrames = 10_000;
+const maxControlFrames = 10_000;
 
 /** Turns the responses of a connection into frames, as far as flow control and the socket allow. */
 export class Sender {
@@ -61,7 +61,7 @@ export class Sender {
    * @throws ConnectionError if too many control frames wait because the client does not read
    */
   control(): Output {
-    if (++this.#controlFrames > mostControlFrames) {
+    if (++this.#controlFrames > maxControlFrames) {
       throw new ConnectionError(errorCode.enhanceYourCalm, 'the client does not read');
     }
     return this.output();

@@ -20,7 +20,7 @@ export const defaultTtlPolicy: TtlPolicy = {
 };
 
 /** No member can be configured with a lease time longer than this, which is one year. */
-export const longestTtlSeconds = 31_536_000;
+export const maxTtlSeconds = 31_536_000;
 
 /**
  * Validates the lease times that an instance requests, and fills in the defaults for the missing times.

@@ -65,18 +65,18 @@ const roles: ReadonlySet<unknown> = new Set<Role>(['follower', 'pre-candidate', 
  * The most members that an introduction may list, because its receiver connects to each of them. A real cluster has
  * fewer: the peer port would not have enough connections.
  */
-const mostMembers = 100;
+const maxMembers = 100;
 
 /**
  * The most load figures in a member report, which the receiver keeps for two minutes. The limit leaves room for later
  * releases.
  */
-const mostFigures = 100;
+const maxFigures = 100;
 
 /**
  * The most log entries in one received batch. Members send 64 KiB of entries at a time, which is at most 6,000 entries.
  */
-const mostEntries = 20_000;
+const maxEntries = 20_000;
 
 /**
  * The limit for timestamps in reports. The status formats them as dates, and `Date` ends at about eight times this
@@ -103,7 +103,7 @@ export function encodeBatch({ sender, to, protocolVersion, messages }: PeerBatch
 export function decodeBatch(bytes: Uint8Array): DecodedBatch {
   const { clusterId, from, to, incarnation, protocolVersion, messages: wireMessages } = codec.decode(bytes);
   const messages: PeerMessage[] = [];
-  let entriesLeft = mostEntries;
+  let entriesLeft = maxEntries;
   for (const wireMessage of wireMessages) {
     const [field = ''] = Object.keys(wireMessage);
     const type = typeOf.get(field);
@@ -163,16 +163,16 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
       if (!roles.has(fields.role)) throw new Error(`A member reports the unknown role '${String(fields.role)}'.`);
       checkTimes(fields, ['wallMs', 'leadsSinceMs', 'snapshotWallMs']);
       if (fields.leaseClock) checkTimes(fields.leaseClock as Fields, ['slowSinceMs', 'heldSinceMs']);
-      if ((fields.load as number[]).length > mostFigures)
-        throw new Error(`A member reports more than ${mostFigures} figures.`);
+      if ((fields.load as number[]).length > maxFigures)
+        throw new Error(`A member reports more than ${maxFigures} figures.`);
       return message({ leaderId: fields.leaderId || null });
     case 'snapshot-chunk':
       if (!(fields.snapshot as Fields | null)?.membership)
         throw new Error('A snapshot chunk lacks the metadata of its snapshot.');
       return message({});
     case 'introduction':
-      if (fields.membership && memberIds(fields.membership as Membership).length > mostMembers)
-        throw new Error(`An introduction names more than ${mostMembers} members.`);
+      if (fields.membership && memberIds(fields.membership as Membership).length > maxMembers)
+        throw new Error(`An introduction names more than ${maxMembers} members.`);
       return message(fields.role ? { joins: true } : {});
     case 'forward-commands':
     case 'forward-rejected':

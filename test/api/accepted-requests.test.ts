@@ -20,7 +20,7 @@ const rounds = 40;
 const roundsAfterRestart = 5;
 const actionsPerRound = 8;
 
-const longestRosterText = 500;
+const maxRosterTextLength = 500;
 
 /** The heap of an empty state, and the noise of a measurement. */
 const slackBytes = 500_000;
@@ -76,7 +76,7 @@ function checkSnapshot(state: RegistryState): void {
   // The limit of the rosters is too high for this test to reach. It holds many departures only because their texts are short.
   const texts = textOf(capture, 'rosters').split('"');
   const longest = texts.reduce((most, { length }) => Math.max(most, length), 0);
-  expect(longest, 'the longest text of the rosters').toBeLessThanOrEqual(longestRosterText);
+  expect(longest, 'the longest text of the rosters').toBeLessThanOrEqual(maxRosterTextLength);
 }
 
 function estimateOf(state: RegistryState): number {

@@ -4,7 +4,7 @@ import { healthEntries, probeOf, registrationOf } from '../../src/consul/importe
 import { toDefinition, toRegistration } from '../../src/consul/mapping.ts';
 import { nativeName } from '../../src/model/consul/native-names.ts';
 import { RegistryError } from '../../src/model/errors.ts';
-import { defaultTtlPolicy, longestTtlSeconds } from '../../src/model/lease-times.ts';
+import { defaultTtlPolicy, maxTtlSeconds } from '../../src/model/lease-times.ts';
 import { parseRegistration } from '../../src/model/validation/validation.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 
@@ -116,7 +116,7 @@ test.each([
   ],
   [{ FailuresBeforeCritical: 1, FailuresBeforeWarning: 4, SuccessBeforePassing: -1 }, {}],
   [{ FailuresBeforeCritical: 1e6, FailuresBeforeWarning: 0 }, { failures_before_critical: 65_535 }],
-  [{ Timeout: '9999h' }, { timeout: longestTtlSeconds }],
+  [{ Timeout: '9999h' }, { timeout: maxTtlSeconds }],
 ])('a check with %j is stored with %j', (given, expected) => {
   expect(registered({ Name: 'web', Check: { ...tcp, ...given } }).checks).toEqual([
     { id: 'service:web', type: 'tcp', target: 'web:1', interval: 2, timeout: 10, ...expected },

@@ -6,7 +6,7 @@ import { RegistryState } from '../../src/registry/registry-state.ts';
 const recordsPerEntry = 64;
 
 /** Larger states are not checked, because their tests measure memory and the length of slices. */
-const mostRecords = 2_000;
+const maxRecords = 2_000;
 
 function fail(message: string): never {
   throw new Error(message);
@@ -19,7 +19,7 @@ export function checkInvariants(report: (message: string) => void = fail): void 
   RegistryState.inspect = (state, executor, after) => {
     const records = state.storedInstances + state.bareLeases.size + state.keys.used.keys;
     const interval = after === 'snapshot' ? 1 : Math.max(1, Math.ceil(records / recordsPerEntry));
-    if (records > mostRecords || state.appliedIndex % interval !== 0) return;
+    if (records > maxRecords || state.appliedIndex % interval !== 0) return;
     const [broken] = brokenInvariants(state, executor);
     if (broken) report(`An invariant is broken after the ${after} with index ${state.appliedIndex}. ${broken}`);
   };

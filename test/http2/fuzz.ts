@@ -6,8 +6,8 @@ import { block, frame, numbers, opening, post, settings } from './frames.ts';
 import { responseHead, testOptions } from './peer.ts';
 
 /** Above the limits for output, and for a frame and a field block that are not complete. */
-const mostOutputBytes = 512 * 1024;
-const mostIncompleteBytes = 96 * 1024;
+const maxOutputBytes = 512 * 1024;
+const maxIncompleteBytes = 96 * 1024;
 
 const framesPerConnection = 100;
 
@@ -67,10 +67,10 @@ class FuzzedConnection {
     this.#connection.receive(bytes.subarray(0, cut));
     if (cut < bytes.length) this.#connection.receive(bytes.subarray(cut));
     const { incompleteBytes } = this.#connection;
-    if (incompleteBytes > mostIncompleteBytes) throw new Error(`${incompleteBytes} bytes are incomplete.`);
+    if (incompleteBytes > maxIncompleteBytes) throw new Error(`${incompleteBytes} bytes are incomplete.`);
     if (this.#open.size > testOptions.maxConcurrentStreams) throw new Error(`${this.#open.size} streams are open.`);
     const output = this.#random(10) === 0 ? this.#connection.takeOutput() : null;
-    if (output && output.length > mostOutputBytes) throw new Error(`${output.length} bytes wait to be sent.`);
+    if (output && output.length > maxOutputBytes) throw new Error(`${output.length} bytes wait to be sent.`);
   }
 
   #respond(stream: Stream): void {

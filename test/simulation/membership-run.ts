@@ -13,8 +13,8 @@ import type { SimulatedWorld } from './world.ts';
 const founders = ['a', 'b', 'c'];
 const rounds = 3;
 const actionsInRound = 8;
-const mostMachines = 7;
-const mostVoters = 5;
+const maxMachines = 7;
+const maxVoters = 5;
 const actions = ['join', 'join', 'replace', 'replace', 'remove', 'remove', 'lead', 'fail', 'fail', 'fail'] as const;
 
 /**
@@ -178,7 +178,7 @@ export class MembershipRun {
         if (!this.#used.process) this.#operated.start(this.#used, this.#hosts.map(({ id }) => id).sort(), true);
         const role = this.#random.pick(['voter', 'voter', 'voter', 'standby', 'replica'] as const);
         const voters = this.#hosts.filter((host) => (this.#checks.invited.get(host.id)?.role ?? 'voter') === 'voter');
-        if (role !== 'voter' || voters.length < mostVoters) this.#invite({ role });
+        if (role !== 'voter' || voters.length < maxVoters) this.#invite({ role });
         return;
       }
       case 'replace':
@@ -203,7 +203,7 @@ export class MembershipRun {
   }
 
   #invite(invited: Invited): void {
-    const id = this.#hosts.length < mostMachines ? this.#unused.shift() : undefined;
+    const id = this.#hosts.length < maxMachines ? this.#unused.shift() : undefined;
     if (id === undefined) return;
     this.#world.trace(`${id} is invited: ${JSON.stringify(invited)}`);
     this.#checks.invited.set(id, invited);

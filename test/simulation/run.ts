@@ -107,7 +107,7 @@ const operatorRuns = {
 const leastTraffic = { acknowledgedWrites: 5, reads: 3, faults: 1 } as const;
 
 /** The phase with faults ends after this many events: one busy world must not cost as much as fifty others. */
-const mostEvents = 10_000;
+const maxEvents = 10_000;
 
 /** Time for a healed majority to elect a leader and to answer, beside what the scenario's own timeouts take. */
 const progressSlackMs = 10_000;
@@ -135,7 +135,7 @@ class Run {
   readonly #holders: Holders;
   readonly #faults: Faults;
   readonly #operatorCounts = new Map<string, number>();
-  /** Events that do not count for `mostEvents`. */
+  /** Events that do not count for `maxEvents`. */
   #uncountedEvents = 0;
 
   constructor(seed: number, scenario: Scenario, sink: TraceSink | null, records: boolean) {
@@ -198,7 +198,7 @@ class Run {
     await this.#pass(4 * settings.electionTimeoutMs);
     this.#faults.begin();
     await this.#pass(this.#scenario.durationMs, () => {
-      return this.#world.events - this.#uncountedEvents >= mostEvents && this.#faults.total >= leastTraffic.faults;
+      return this.#world.events - this.#uncountedEvents >= maxEvents && this.#faults.total >= leastTraffic.faults;
     });
     this.#faults.end();
     const majority = this.#random.shuffled(this.#cluster.machines).slice(0, this.#cluster.quorum);

@@ -152,7 +152,7 @@ class Connections(unittest.TestCase):
             return Respond(200, [], INDEX)
 
         client = self.start(take_time, retries=0, timeout=20.0)
-        with mock.patch.object(connections, "LONGEST_CONNECT_SECONDS", 0.2):
+        with mock.patch.object(connections, "MAX_CONNECT_SECONDS", 0.2):
             self.assertEqual(client.list_services(), [])
 
     def test_a_connection_that_is_in_use_when_the_client_closes_is_closed_after_use(self) -> None:

@@ -46,7 +46,7 @@ export class Outage extends NoMemberError {
 const establishedMs = 10_000;
 
 /** A member that fails this many probes in a row loses all its requests. */
-const mostSilences = 3;
+const maxSilences = 3;
 
 const silenceText = 'it does not respond';
 
@@ -124,7 +124,7 @@ export class Failover {
       silences = finding === 'silent' ? silences + 1 : 0;
       // A request that cannot move gives its member more chances, because the member may only be overloaded.
       const canMove = plan.isRepeatable && !isStreaming && pool.hasWorking;
-      const chances = canMove || (!isStreaming && isHopeless()) ? 1 : mostSilences;
+      const chances = canMove || (!isStreaming && isHopeless()) ? 1 : maxSilences;
       if (silences >= chances) leaving.abort(new Error(silenceText));
       // A member without a leader learns of no changes, so a blocking query would wait there in vain.
       if (canMove && finding === 'unready' && plan.lane === 'blocking') leaving.abort(new Error('it is not ready'));

@@ -46,7 +46,7 @@ const patienceMs = 7_000;
 const beforeMemoryMs = { usual: 4_000, duringOutage: 300 };
 
 /** A member limits its own work, so this limit only ends a request whose connection is lost while the member runs. */
-const longestAttemptMs = 11 * 60_000;
+const maxAttemptMs = 11 * 60_000;
 
 const probeEveryMs = { short: 1_000, blocking: 5_000 };
 const bufferBytes = 64 * 1024;
@@ -108,7 +108,7 @@ export class Forwarder {
       if (waitMs === null || waitMs - leftMs(waitMs) < 1_000) return named;
       return withParameter(named, 'wait', `${Math.max(1, Math.ceil(leftMs(waitMs) / 1_000))}s`);
     };
-    const usualAttemptMs = isKeyWrite || lane === 'renewal' ? patienceMs : longestAttemptMs;
+    const usualAttemptMs = isKeyWrite || lane === 'renewal' ? patienceMs : maxAttemptMs;
     return {
       lane,
       request: () => ({

@@ -16,7 +16,7 @@ import { serviceOf } from './known-service.ts';
 import { type Answer, provisional } from './questions.ts';
 
 /** The agent waits no longer than this, whatever the `unhealthy_after` of an instance is. */
-const longestWaitMs = 5 * 60_000;
+const maxWaitMs = 5 * 60_000;
 
 /** Within this time, the lookups that lack the same parts share one read of the history. */
 const sharedMs = 1_000;
@@ -52,7 +52,7 @@ export class AwaitedParts {
   /** Returns the cut through which an answer may have lost instances since a member last confirmed all of it. */
   cutSince(confirmedAtMs: number): OwnCut | null {
     const cut = this.#latestCut();
-    if (!cut || this.#facilities.monotonicMs() >= cut.untilMs + longestWaitMs) return null;
+    if (!cut || this.#facilities.monotonicMs() >= cut.untilMs + maxWaitMs) return null;
     return confirmedAtMs < agentsDueAtMs(cut) ? cut : null;
   }
 

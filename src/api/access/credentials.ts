@@ -28,7 +28,7 @@ const writer: Identity = {
 };
 
 /** An `Authorization` header longer than this is not cached with its connection. */
-const mostKeptCharacters = 2_048;
+const maxKeptCharacters = 2_048;
 
 const adminHashesOf = memoize(new WeakMap<readonly string[], readonly string[]>(), (secrets: readonly string[]) =>
   secrets.map(adminTokenOf).map(hashOf),
@@ -70,7 +70,7 @@ export class Credentials {
     const last = this.#lastOf.get(caller.socket);
     if (last?.header === header && this.#isCurrent(last.identity)) return last.identity;
     return andThen(this.#ownerOf(tokenOf(caller) ?? ''), (identity) => {
-      if (header.length <= mostKeptCharacters) this.#lastOf.set(caller.socket, { header, identity });
+      if (header.length <= maxKeptCharacters) this.#lastOf.set(caller.socket, { header, identity });
       return identity;
     });
   }

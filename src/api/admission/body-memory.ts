@@ -7,7 +7,7 @@ const bytesPerValue = 128;
  * The most values that a body may have, which is as many as fit into 64 KiB. The longest batch of heartbeats has
  * 20,000.
  */
-const mostValues = 32_768;
+const maxValues = 32_768;
 
 /**
  * Estimates the memory of a parsed body or message. Its length is a poor guide: 1 MiB of empty objects takes 22 MB.
@@ -19,7 +19,7 @@ export function memoryOfBody(body: unknown): number {
   let values = 0;
   let textBytes = 0;
   const count = (value: unknown) => {
-    if (++values > mostValues) throw tooManyValues();
+    if (++values > maxValues) throw tooManyValues();
     if (typeof value === 'string') textBytes += value.length;
     else if (typeof value === 'object' && value !== null) containers.push(value);
   };
@@ -38,7 +38,7 @@ export function memoryOfBody(body: unknown): number {
 }
 
 function tooManyValues(): RegistryError {
-  return new RegistryError('payload_too_large', `The request has more than ${mostValues} values. Send less at once.`, {
-    details: { limit: mostValues },
+  return new RegistryError('payload_too_large', `The request has more than ${maxValues} values. Send less at once.`, {
+    details: { limit: maxValues },
   });
 }

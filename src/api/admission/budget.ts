@@ -46,7 +46,7 @@ const bytesPerCall: Readonly<Record<CallLane, number>> = {
 export const longBytes = 16 * 1024;
 
 /** One call or response counts as at most this share of its limit, so that even a very large one can be served. */
-const mostOfLane = 1 / 4;
+const maxOfLane = 1 / 4;
 
 interface Lane {
   readonly name: CallLane;
@@ -132,7 +132,7 @@ export class Ticket {
   grow(bytes: number): boolean {
     if (this.#isClosed) return true;
     const { name, memory, placeBytes } = this.#lane;
-    const counted = Math.max(placeBytes, Math.floor(Math.min(this.#bytes + bytes, memory.total * mostOfLane)));
+    const counted = Math.max(placeBytes, Math.floor(Math.min(this.#bytes + bytes, memory.total * maxOfLane)));
     const more = counted - this.#countedBytes;
     // A client's first monitoring call always fits. A liveness probe that failed because of other clients would get
     // this member restarted.
@@ -181,7 +181,7 @@ class Responses {
   }
 
   countedOf(estimatedBytes: number): number {
-    return Math.floor(Math.min(estimatedBytes, this.#memory.total * mostOfLane));
+    return Math.floor(Math.min(estimatedBytes, this.#memory.total * maxOfLane));
   }
 
   /** Waits until there is room to build the response. Returns a function to call when the response is built. */

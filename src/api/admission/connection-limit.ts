@@ -1,6 +1,6 @@
 import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
 
-const mostConnections = 16_384;
+const maxConnections = 16_384;
 
 /**
  * Each of the two client ports may use this share of the process's file descriptors. The rest is for the connections to
@@ -29,7 +29,7 @@ const heapPerConnection = 48 * 1024;
  */
 export function connectionLimit(openFiles: number = openFilesLimit(), heapBytes: number = heapLimitBytes): number {
   const files = Math.min(openFiles * shareOfPort, (openFiles - reservedFiles) / 2);
-  return Math.max(fewestConnections, Math.floor(Math.min(mostConnections, files, heapBytes / heapPerConnection)));
+  return Math.max(fewestConnections, Math.floor(Math.min(maxConnections, files, heapBytes / heapPerConnection)));
 }
 
 /** Returns the soft limit of open files. Node has raised it to the hard limit at startup. */

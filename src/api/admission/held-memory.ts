@@ -11,7 +11,7 @@ export const stuckMs = 30_000;
  */
 const bytesPerTimeout = 2 * 1024 * 1024;
 
-const mostChecksPerTimeout = 10;
+const maxChecksPerTimeout = 10;
 
 /**
  * When the limit is exceeded, connections are closed until the memory is down to this share of the limit. The share is
@@ -79,7 +79,7 @@ export class HeldMemory {
       return;
     }
     this.#held.add(held);
-    this.#timer ??= setInterval(() => this.#closeOverdue(), this.#timeoutMs / mostChecksPerTimeout).unref();
+    this.#timer ??= setInterval(() => this.#closeOverdue(), this.#timeoutMs / maxChecksPerTimeout).unref();
     if (this.#bytes > this.#maxBytes) this.#makeRoom();
   }
 

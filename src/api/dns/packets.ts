@@ -151,7 +151,7 @@ export interface Response {
 }
 
 /** A pointer has 14 bits, so it cannot reach a name beyond this offset. */
-const mostPointedAt = 0x3fff;
+const maxPointedAt = 0x3fff;
 
 /** Marks the response as truncated if an answer does not fit. Addresses of targets are optional: a client can ask for missing ones. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
@@ -187,7 +187,7 @@ export function encodeResponse(
     const { record, additional } = answers[(first + count) % answers.length] as NamelessAnswer;
     const targetAt = at + pointerBytes + bytesBeforeData + (record[1] === srvType ? srvBytesBeforeTarget : 0);
     if (!add(ownerAt, record)) break;
-    if (additional && targetAt <= mostPointedAt) targets.set(additional, targetAt);
+    if (additional && targetAt <= maxPointedAt) targets.set(additional, targetAt);
   }
   let additionals = 0;
   for (const [record, nameAt] of targets) if (add(nameAt, record)) additionals++;

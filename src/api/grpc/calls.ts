@@ -17,7 +17,7 @@ import { type CallStatus, fieldsOf } from './protocol/status.ts';
  * In a stream, a message of up to this many times the size limit gets an error response, and the stream continues. A
  * longer message ends the stream.
  */
-const mostOfLimit = 4;
+const maxOfLimit = 4;
 
 /** Translates between the messages of a gRPC method and an operation. */
 export interface Translation {
@@ -98,7 +98,7 @@ export class Exchange implements CallHandler {
 
   checkLength(length: number): void {
     const { limitBytes, definition } = this.#method;
-    if (length > limitBytes * (definition.requestStream ? mostOfLimit : 1))
+    if (length > limitBytes * (definition.requestStream ? maxOfLimit : 1))
       throw this.#statusOf(tooLong(length, limitBytes));
   }
 

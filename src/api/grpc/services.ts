@@ -64,7 +64,7 @@ const search = messageOf<object>('manifest.v1.SearchResponse');
  * The size limit for a `GetService` response. By default, gRPC clients reject longer messages with an error that does
  * not say what to do.
  */
-const mostServiceBytes = 4 * 1024 * 1024;
+const maxServiceBytes = 4 * 1024 * 1024;
 
 const noFilter = parseInstanceFilter({});
 
@@ -200,10 +200,10 @@ function isEmptyFilter(filter: FilterMessage | undefined): boolean {
 }
 
 function unlessTooLong(response: Buffer, name: string): Buffer {
-  if (response.length <= mostServiceBytes) return response;
+  if (response.length <= maxServiceBytes) return response;
   throw new RegistryError(
     'payload_too_large',
     `${name} has too many instances for one message. Use ListServices with filter.services, page by page.`,
-    { details: { limit_bytes: mostServiceBytes } },
+    { details: { limit_bytes: maxServiceBytes } },
   );
 }

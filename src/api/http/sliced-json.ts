@@ -7,7 +7,7 @@ import type { ElementJson } from '../encoding.ts';
 import { bytesPerSlice, concatenating } from '../encoding.ts';
 
 /** A longer list is streamed while it is encoded, so its response has no `Content-Length`. */
-const mostElementsAtOnce = 1_000;
+const maxElementsAtOnce = 1_000;
 
 /** A list that is encoded and sent piece by piece, so that it is never in memory as a whole. */
 export class ListInPieces {
@@ -43,7 +43,7 @@ export function jsonInSlices<T extends object>(
   const lists = Array.isArray(body) ? [body] : Object.values(body).filter(Array.isArray);
   const longest = Math.max(0, ...lists.map(({ length }) => length));
   if (longest === 0 && !isList(body)) return json.one(body);
-  if (longest > mostElementsAtOnce) return Readable.from(sending(body, client, json), { objectMode: false });
+  if (longest > maxElementsAtOnce) return Readable.from(sending(body, client, json), { objectMode: false });
   return processScheduler.inSlices(gathering(body, json), { client });
 }
 

@@ -38,7 +38,7 @@ export interface Group {
 }
 
 /** Clients reject a service if the weights of one priority add up to more than 32 bits. This leaves room for rounding up. */
-const mostTotalWeight = 2 ** 31;
+const maxTotalWeight = 2 ** 31;
 
 /** Finds the instances that match a name and get traffic, which the table in `model/traffic.ts` decides. */
 export function* findingCandidates(instances: readonly Instance[], isSelected: Matcher): Sliced<Candidate[]> {
@@ -119,7 +119,7 @@ export function* grouping(candidates: readonly Candidate[], clientRegion: string
   }
 
   const sorted = yield* sorting([...groups.values()], compare);
-  const divisor = Math.ceil(total / mostTotalWeight);
+  const divisor = Math.ceil(total / maxTotalWeight);
   let priority = 0;
   return sorted.map((group, position) => {
     if (compare(sorted[position - 1] ?? group, group) !== 0) priority++;

@@ -24,7 +24,7 @@ export interface XdsName {
   readonly datacenter: string | undefined;
 }
 
-const mostCharacters = 512;
+const maxCharacters = 512;
 const validName = /^(?:([^.\s]+(?:\.[^.\s]+)*)\.)?([\w-]+)$/;
 
 /** Users often keep the port or the zone of the DNS name that they dialled before. Only a region in it matters to xDS. */
@@ -35,7 +35,7 @@ const dnsEnding = /(?:\.(?:query|service(?:\.(?!service\.)([\w-]+))?)\.(?:consul
  * @returns `null` if the text cannot name a service
  */
 export function parseXdsName(text: string, own: string): XdsName | null {
-  if (text.length > mostCharacters) return null;
+  if (text.length > maxCharacters) return null;
   const lower = text.toLowerCase();
   const [ending = '', region] = dnsEnding.exec(lower) ?? [];
   const [, conditions, label] = validName.exec(lower.slice(0, lower.length - ending.length)) ?? [];

@@ -14,19 +14,19 @@ export interface Peer {
   readonly token: string | undefined;
 }
 
-const mostNodeIdCharacters = 64;
-const mostAgentCharacters = 200;
-const mostLocalityCharacters = 256;
+const maxNodeIdCharacters = 64;
+const maxAgentCharacters = 200;
+const maxLocalityCharacters = 256;
 
 export function peerOf(node: ClientNode | null): Peer {
   const token = node?.metadata?.fields.findLast(({ key }) => key === 'token')?.value?.string_value.trim() || undefined;
   const library = `${node?.user_agent_name ?? ''} ${node?.user_agent_version ?? ''}`.trim();
   const agent = node?.id && library ? `${node.id} (${library})` : node?.id || library;
   return {
-    nodeId: shownText(node?.id ?? '', token, mostNodeIdCharacters).replace(/[^\w.:~/@+=-]/g, '?'),
-    agent: shownText(agent, token, mostAgentCharacters),
-    region: shortened(node?.locality?.region ?? '', mostLocalityCharacters),
-    zone: shortened(node?.locality?.zone ?? '', mostLocalityCharacters),
+    nodeId: shownText(node?.id ?? '', token, maxNodeIdCharacters).replace(/[^\w.:~/@+=-]/g, '?'),
+    agent: shownText(agent, token, maxAgentCharacters),
+    region: shortened(node?.locality?.region ?? '', maxLocalityCharacters),
+    zone: shortened(node?.locality?.zone ?? '', maxLocalityCharacters),
     token,
   };
 }

@@ -44,7 +44,7 @@ const sharedForMs = 1_000;
 /** The estimated memory of a name besides its text: its part of a response, or the subscription to its service. */
 const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 800, cluster: 200, assignment: 2_000 };
 
-const mostLoggedCharacters = 500;
+const maxLoggedCharacters = 500;
 
 /** This name stands for all resources of a type, and so does a first request without names. */
 const wildcard = '*';
@@ -303,7 +303,7 @@ class XdsStream {
   }
 
   #shown(text: string): string {
-    return shownText(text, this.#peer.token, mostLoggedCharacters);
+    return shownText(text, this.#peer.token, maxLoggedCharacters);
   }
 
   async #sendNext(): Promise<void> {

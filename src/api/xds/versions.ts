@@ -23,7 +23,7 @@ export interface Version {
 }
 
 /** This limit keeps a version short. A name beyond it only keeps its endpoints longer after a loss of data. */
-const mostMarks = 100;
+const maxMarks = 100;
 
 const pattern = /^(\d{1,16})(-keeping)?(?:-remote((?:\.[\da-f]{8})+))?$/;
 
@@ -33,7 +33,7 @@ export function markOf(name: string): string {
 }
 
 export function versionText({ revision, isKeeping, remoteOnly }: Version): string {
-  const marks = [...remoteOnly].slice(0, mostMarks);
+  const marks = [...remoteOnly].slice(0, maxMarks);
   return `${revision}${isKeeping ? '-keeping' : ''}${marks.length > 0 ? `-remote.${marks.join('.')}` : ''}`;
 }
 

@@ -7,7 +7,7 @@ interface Line<T> {
 }
 
 /** A client's array is compacted only when more than this many of its slots have been consumed. */
-const mostFree = 1_000;
+const maxFree = 1_000;
 
 /**
  * A queue that serves its clients round-robin, however many items each has queued. The items of one client stay in
@@ -44,7 +44,7 @@ export class FairQueue<T> {
         this.#byClient.delete(client);
         this.#byClient.set(client, line);
       }
-      if (line.next > mostFree && line.next > line.items.length / 2) {
+      if (line.next > maxFree && line.next > line.items.length / 2) {
         line.items = line.items.slice(line.next);
         line.next = 0;
       }

@@ -4,8 +4,8 @@
  */
 
 const stepBytes = 64 * 1024;
-const longestBytes = 1024 * 1024;
-const mostSpares = 16;
+const maxBytes = 1024 * 1024;
+const maxSpares = 16;
 
 const spares: ArrayBufferLike[] = [];
 const lent = new WeakSet<Uint8Array>();
@@ -15,7 +15,7 @@ const lent = new WeakSet<Uint8Array>();
  * sends.
  */
 export function borrowBuffer(length: number): Buffer {
-  if (length < stepBytes || length > longestBytes) return Buffer.allocUnsafe(length);
+  if (length < stepBytes || length > maxBytes) return Buffer.allocUnsafe(length);
   const size = Math.ceil(length / stepBytes) * stepBytes;
   const at = spares.findLastIndex(({ byteLength }) => byteLength === size);
   const [memory = Buffer.allocUnsafeSlow(size).buffer] = at < 0 ? [] : spares.splice(at, 1);
@@ -29,5 +29,5 @@ export function borrowBuffer(length: number): Buffer {
  * borrowed buffer that is never returned is simply garbage-collected.
  */
 export function returnBuffer(buffer: Uint8Array): void {
-  if (buffer.length >= stepBytes && lent.delete(buffer) && spares.push(buffer.buffer) > mostSpares) spares.shift();
+  if (buffer.length >= stepBytes && lent.delete(buffer) && spares.push(buffer.buffer) > maxSpares) spares.shift();
 }

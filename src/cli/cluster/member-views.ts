@@ -10,7 +10,7 @@ import { asksForToken } from '../options/member-token.ts';
 import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit-codes.ts';
 
 /** If --url has several addresses, an address that does not respond delays the command by at most this time. */
-export const longestWaitMs = 3_000;
+export const maxWaitMs = 3_000;
 
 /** The status that one address returned, or its error. */
 export type View = { readonly address: string; readonly member: Member; readonly options: StatusOptions } & (
@@ -21,7 +21,7 @@ export type View = { readonly address: string; readonly member: Member; readonly
 /** Requests the cluster status from all addresses in --url in parallel. */
 export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<readonly View[]> {
   const members = [...membersIn(flags)];
-  const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, longestWaitMs);
+  const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, maxWaitMs);
   const options = { timeoutMs, authToken: await bearerToken(await givenTokenOf(flags)) };
   return Promise.all(members.map(([address, member]) => viewAsOperator(address, member, options, flags)));
 }
@@ -64,7 +64,7 @@ export interface Survey {
 export async function survey(given: readonly View[], flags: AddressFlags, givenMs: number): Promise<Survey> {
   const { url } = flags;
   const { address: through = '', options: { authToken } = {} } = given.find(({ status }) => status !== null) ?? {};
-  const options = { timeoutMs: Math.min(givenMs, longestWaitMs) };
+  const options = { timeoutMs: Math.min(givenMs, maxWaitMs) };
   let cluster = bestOf(given, url);
   const identity = cluster.cluster_identity;
   const discovered = new Map<string, View>();

@@ -3,7 +3,7 @@ import type { InvitationList, InvitationRecord } from '../../model/access/invita
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, printable, renderData, renderTable } from '../terminal/output.ts';
-import { longestWaitMs, survey, viewsOf } from './member-views.ts';
+import { maxWaitMs, survey, viewsOf } from './member-views.ts';
 import { callAsOperator, type OperatorFlags } from './operator-call.ts';
 
 type Row = InvitationRecord & { readonly member: string };
@@ -57,7 +57,7 @@ export async function revokeInvitation(id: string, flags: OperatorFlags, io: Com
 
 /** Asks every member, because each member knows only the invitations that it has issued. */
 async function collect(flags: OperatorFlags): Promise<Collected> {
-  const { cluster, verified } = await survey(await viewsOf(flags, longestWaitMs), flags, longestWaitMs);
+  const { cluster, verified } = await survey(await viewsOf(flags, maxWaitMs), flags, maxWaitMs);
   const addresses = new Map(verified.flatMap(({ status, address }) => (status ? [[status.node, address]] : [])));
   const gaps = cluster.members.filter(({ id }) => !addresses.has(id)).map(({ id }) => `${id} does not respond`);
   const asking = [...addresses].map(async ([member, url]): Promise<readonly Row[]> => {

@@ -17,7 +17,7 @@ const pauseMs = 250;
 const outagePauseMs = 1_000;
 
 /** The longest pause. The watch of one service does not show that a node's other services have changed. */
-const longestPauseMs = 60_000;
+const maxPauseMs = 60_000;
 
 export type Changes = Pick<ServiceView, 'next' | 'close'>;
 
@@ -47,7 +47,7 @@ export async function takeTurn<Result>(
   let watch: { readonly service: string; readonly changes: Changes } | undefined;
   try {
     for (;;) {
-      const round = new Ending([deadline.signal], longestPauseMs, facilities);
+      const round = new Ending([deadline.signal], maxPauseMs, facilities);
       // The wait for a change begins before the attempt, so that a change during the attempt is not missed.
       let changed = watch?.changes.next(round.signal);
       try {
@@ -63,7 +63,7 @@ export async function takeTurn<Result>(
             changed = watch.changes.next(round.signal);
           }
           // Time alone ends some refusals, such as that for a run that has died, and no watch reports that.
-          const retryMs = Math.min(longestPauseMs, (shortfall.retry_in ?? Infinity) * 1_000);
+          const retryMs = Math.min(maxPauseMs, (shortfall.retry_in ?? Infinity) * 1_000);
           const woken = new AbortController();
           const due = Promise.race([changed, sleep(facilities, retryMs, woken.signal)]).finally(() => woken.abort());
           await Promise.all([due, sleep(facilities, pauseMs, deadline.signal)]);

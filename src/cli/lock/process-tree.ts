@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 
 /** The time between SIGTERM and SIGKILL if the lease leaves that much. */
-export const longestGraceMs = 10_000;
+export const maxGraceMs = 10_000;
 
 const pollMs = 25;
 

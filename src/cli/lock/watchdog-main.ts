@@ -1,6 +1,6 @@
 /** This file is the program that `Watchdog` starts. Its argument is the marker of the command's processes. */
 
-import { longestGraceMs, machineMs, ProcessTree } from './process-tree.ts';
+import { machineMs, maxGraceMs, ProcessTree } from './process-tree.ts';
 import type { Order } from './watchdog.ts';
 
 const tree = new ProcessTree(process.argv[2] ?? '');
@@ -12,7 +12,7 @@ function endCommand(): void {
   if (order === null || isEnding) return;
   isEnding = true;
   clearTimeout(timer);
-  const killAtMs = Math.min(order.killAtMs, machineMs() + longestGraceMs);
+  const killAtMs = Math.min(order.killAtMs, machineMs() + maxGraceMs);
   void tree.end(killAtMs, order.askAtMs === null, () => {}).then(() => process.exit());
 }
 

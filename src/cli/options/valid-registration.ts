@@ -1,8 +1,8 @@
-import { completeTtl, defaultTtlPolicy, longestTtlSeconds } from '../../model/lease-times.ts';
+import { completeTtl, defaultTtlPolicy, maxTtlSeconds } from '../../model/lease-times.ts';
 import type { Registration } from '../../model/records.ts';
 import { parseRegistration, parseRegistrationBody } from '../../model/validation/validation.ts';
 
-const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: longestTtlSeconds };
+const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: maxTtlSeconds };
 
 /**
  * Validates a registration locally, and rejects only what every cluster would reject, whatever its configuration.

@@ -11,7 +11,7 @@ export const helpWidth = 80;
 export const connectionHeading = 'Connection options:';
 
 /** A longer option gets its own line, so that it does not narrow the descriptions of all other options. */
-const longestTerm = 26;
+const maxTermLength = 26;
 
 const continuationIndent = ' '.repeat(6);
 
@@ -43,7 +43,7 @@ class HelpLayout extends Help {
   }
 
   override padWidth(command: Command, helper: Help): number {
-    return Math.min(super.padWidth(command, helper), longestTerm);
+    return Math.min(super.padWidth(command, helper), maxTermLength);
   }
 
   override formatItem(term: string, termWidth: number, description: string, helper: Help): string {
@@ -59,7 +59,7 @@ class HelpLayout extends Help {
   #explainConnection(program: Command): string[] {
     const options = program.commands.map(connectionOptionsOf).find(({ length }) => length > 0) ?? [];
     const items = options.map((option) =>
-      this.formatItem(this.optionTerm(option), longestTerm, this.optionDescription(option), this),
+      this.formatItem(this.optionTerm(option), maxTermLength, this.optionDescription(option), this),
     );
     return this.formatItemList('Connection options, which you write after the command:', items, this);
   }

@@ -24,7 +24,7 @@ const quietAfterRefusalMs = 300_000;
 const carryMs = 60_000;
 
 /** Failures that are further apart are not in a row. */
-const longestGapMs = 300_000;
+const maxGapMs = 300_000;
 
 export interface ReporterSettings {
   readonly facilities: Pick<Facilities, 'monotonicMs' | 'after'>;
@@ -59,7 +59,7 @@ class Tally {
   }
 
   failed(failure: CallFailure, nowMs: number): void {
-    if (nowMs - this.#failedAtMs > longestGapMs) this.#failuresInARow = this.#carried = 0;
+    if (nowMs - this.#failedAtMs > maxGapMs) this.#failuresInARow = this.#carried = 0;
     this.#calls++;
     this.#failures++;
     this.#failuresInARow++;
@@ -80,14 +80,14 @@ class Tally {
     const { record, breaker } = this.#target;
     if (this.#failures > 0) {
       const idleMs = this.#carried > 0 ? this.#failedAtMs - this.#reportedMs - reportEveryMs : 0;
-      this.#repeatsUntilMs = this.#failedAtMs + Math.min(2 * idleMs, longestGapMs);
+      this.#repeatsUntilMs = this.#failedAtMs + Math.min(2 * idleMs, maxGapMs);
       this.#reportedMs = this.#failedAtMs;
     }
     const isListed = balancer.lists(this.#target);
     const isAvoided = breaker.isTripped && (nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0);
     const carried = isListed && (isAvoided || this.#failures > 0 || this.repeats(nowMs)) ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
-    this.#carried = isListed && nowMs - this.#failedAtMs <= longestGapMs ? this.#failuresInARow : 0;
+    this.#carried = isListed && nowMs - this.#failedAtMs <= maxGapMs ? this.#failuresInARow : 0;
     this.#calls = 0;
     this.#failures = 0;
     const { name, id, lease_id } = record;

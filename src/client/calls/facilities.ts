@@ -9,7 +9,7 @@ export interface Facilities {
 }
 
 /** The longest delay of a timer, about 24 days. Browsers keep only 32 bits of a delay, so a longer delay overflows. */
-export const longestTimerMs = 2 ** 31 - 1;
+export const maxTimerMs = 2 ** 31 - 1;
 
 /**
  * A timer that is this late was delayed by other work of the process. Timers run before the sockets are read, so a response that
@@ -20,7 +20,7 @@ const lateMs = 50;
 export const systemFacilities: Facilities = {
   monotonicMs: () => performance.now(),
   after(delayMs, callback) {
-    const waitMs = Math.max(0, Math.min(longestTimerMs, Math.ceil(delayMs)));
+    const waitMs = Math.max(0, Math.min(maxTimerMs, Math.ceil(delayMs)));
     const dueMs = performance.now() + waitMs;
     let timer = setTimeout(() => {
       if (performance.now() - dueMs < lateMs) callback();

@@ -6,12 +6,12 @@ import { type Introduction, introductionOf, statusOfFound } from './introduction
 import type { Member, Reachable, Transport } from './member.ts';
 import { warnFirst } from './warnings.ts';
 
-/** A member that failed is avoided for `firstRestMs`. The time doubles with each failure, up to `longestRestMs`. */
+/** A member that failed is avoided for `firstRestMs`. The time doubles with each failure, up to `maxRestMs`. */
 const firstRestMs = 100;
-const longestRestMs = 5_000;
+const maxRestMs = 5_000;
 
 /** The client follows the `Retry-After` of a member or a proxy for at most this long. */
-const longestAskedMs = 60_000;
+const maxAskedMs = 60_000;
 
 const checkTimeoutMs = 2_000;
 
@@ -197,7 +197,7 @@ export class Members<M extends Reachable = Member> {
       known.failures++;
       this.#discoverAtMs = Math.min(this.#discoverAtMs, now + searchAfterMs);
     }
-    const restMs = backoffMs(firstRestMs, longestRestMs, known.failures - 1);
+    const restMs = backoffMs(firstRestMs, maxRestMs, known.failures - 1);
     // The pause is random, so that the clients of a member do not return to it all at once.
     const spreadMs = jittered(restMs, this.#facilities.random());
     known.restsUntilMs = Math.max(known.restsUntilMs, now + askedMs(error) + spreadMs);
@@ -373,7 +373,7 @@ function soonestOf<M extends Reachable>(members: readonly KnownMember<M>[]): Kno
 
 /** Returns the wait that the `Retry-After` of an error asks for. */
 export function askedMs(error?: RegistryError): number {
-  return Math.min(longestAskedMs, (error?.retryAfterSeconds ?? 0) * 1_000);
+  return Math.min(maxAskedMs, (error?.retryAfterSeconds ?? 0) * 1_000);
 }
 
 /** Whether a server responded, although not with the cluster's status. */

@@ -19,7 +19,7 @@ import { schema } from '../../wire/schema.ts';
 import { sourcesServiceName } from '../../wire/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { longestTimerMs, systemFacilities } from '../calls/facilities.ts';
+import { maxTimerMs, systemFacilities } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
@@ -168,7 +168,7 @@ export class Channel {
         request,
         metadataOf(options),
         // The library throws an uncaught exception for a deadline that is too far away.
-        timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
+        timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, maxTimerMs) },
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
           // A load balancer may have dropped a connection that does not respond.

@@ -5,7 +5,7 @@ import type { Client } from '@grpc/grpc-js';
  * calls if more than 200 calls a second are cancelled after the first 5,000. The limit here is lower, because the 4,096
  * calls that can be open may still be cancelled on the old connection.
  */
-const mostCancelled = 500;
+const maxCancelled = 500;
 const cancelledPerSecond = 200;
 
 /** A connection to a member, with the number of its open and cancelled calls. */
@@ -25,7 +25,7 @@ export class Connection {
    * All clients of a gateway share a connection. A client that cancels many calls must not end the calls of the others.
    */
   get hasTooManyCancelled(): boolean {
-    return this.#cancelled > mostCancelled;
+    return this.#cancelled > maxCancelled;
   }
 
   /** Counts the call until it ends. @returns cancels it */

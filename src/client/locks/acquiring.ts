@@ -3,7 +3,7 @@ import type { ClaimRecord, LockKey } from '../../model/locks/locks.ts';
 import { atLeast } from '../calls/arguments.ts';
 import { closedError } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { longestTimerMs, sleep } from '../calls/facilities.ts';
+import { maxTimerMs, sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { HeldLock } from './held-lock.ts';
@@ -85,7 +85,7 @@ export class ClientLocks {
     const done = this.#begin();
     const calls = this.#calls;
     const cancelled = new Ending([signal, calls.closing]);
-    const limitMs = waitMs && waitMs <= longestTimerMs ? waitMs : undefined;
+    const limitMs = waitMs && waitMs <= maxTimerMs ? waitMs : undefined;
     const waiting = new Ending([cancelled.signal], limitMs, calls.facilities);
     const wait = new LockWait(calls, wanted, options.onWaiting);
     try {

@@ -8,7 +8,7 @@ import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { renewalShare, renewalTimeoutMs, retryMs } from './tenure.ts';
 
 /** A long poll at a member that hangs is given up after about this time. Until then, the renewals report each change. */
-const longestPollSeconds = 30;
+const maxPollSeconds = 30;
 
 /** The least time between two long polls that bring no news. */
 const pollPauseMs = 500;
@@ -130,7 +130,7 @@ export class KeptClaim {
   /** Learns of a grant or a revocation without waiting for the next renewal. Never rejects. */
   async #keepPolling(ttl: number): Promise<void> {
     const { signal } = this.#stopping;
-    const wait_seconds = Math.min(longestPollSeconds, Math.ceil(ttl));
+    const wait_seconds = Math.min(maxPollSeconds, Math.ceil(ttl));
     while (this.#isActive) {
       const state = this.#record?.state;
       const sentAtMs = this.#facilities.monotonicMs();

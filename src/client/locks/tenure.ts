@@ -11,7 +11,7 @@ export const renewalShare = 1 / 3;
 /** A renewal gets at least this time, so that a short ttl also works with a distant registry. */
 const leastRenewalMs = 1_000;
 
-const longestRetryMs = 250;
+const maxRetryMs = 250;
 
 /** A member that hangs gets half of this time, so the renewal reaches another member well before the holder gives up. */
 export function renewalTimeoutMs(ttlMs: number, clientTimeoutMs: number): number {
@@ -20,7 +20,7 @@ export function renewalTimeoutMs(ttlMs: number, clientTimeoutMs: number): number
 
 /** Returns the pause after a renewal that failed. */
 export function retryMs(ttlMs: number, { random }: Facilities): number {
-  return Math.min(longestRetryMs, ttlMs / 20) * (1 + random());
+  return Math.min(maxRetryMs, ttlMs / 20) * (1 + random());
 }
 
 /**

@@ -9,7 +9,7 @@ const maxBatch = 1_000;
  * The next batch waits at most this long for the previous one. A member that hangs can take seconds, which short leases
  * do not have.
  */
-const longestWaitMs = 250;
+const maxWaitMs = 250;
 
 interface Beat {
   readonly target: HeartbeatTarget;
@@ -49,7 +49,7 @@ export class HeartbeatBatches {
 
   #responseOrDelay(sent: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      const cancelTimer = this.#calls.facilities.after(longestWaitMs, resolve);
+      const cancelTimer = this.#calls.facilities.after(maxWaitMs, resolve);
       void sent.then(() => {
         cancelTimer();
         resolve();

@@ -11,7 +11,7 @@ const idleQuietMs = 200;
 const busyQuietMs = 1_000;
 
 /** Probes and load balancers may never stop, so the port closes after this time, or after a third of the grace. */
-const longestDrainMs = 5_000;
+const maxDrainMs = 5_000;
 
 /** After the last other request, the program has this time to end its WebSockets and streams of events. */
 const streamsMs = 1_000;
@@ -42,7 +42,7 @@ export async function shutDown({ name, server, close, graceMs }: Shutdown): Prom
       warnLate('its clean-up is not awaited. If it needs longer');
   };
   const traffic = server && trafficOf(serverOf(server));
-  await untilQuiet(traffic, Math.min(longestDrainMs, graceMs / 3));
+  await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   if (!traffic) return cleanUp(close?.());
 
   const { drained, ownerClosed } = closePort(server);

@@ -13,7 +13,7 @@ export interface ClaimPatterns {
 export const placeholder = /\{([a-z]+)\}/g;
 
 /** Longer claims match no rule, because matching them could take too long. */
-export const mostClaimCharacters = 500;
+export const maxClaimCharacters = 500;
 
 export const placeholdersIn = (text: string): string[] => text.match(placeholder) ?? [];
 

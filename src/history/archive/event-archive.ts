@@ -31,7 +31,7 @@ const maxWaitingBytes = 16 * 1024 ** 2;
 /** The estimated heap of a waiting change of status, with the version of the instance that only the event keeps alive. */
 const bytesPerStatusEvent = 300;
 /** Changes of status beyond this number are stored without delay. */
-const mostWaitingStatusEvents = 200_000;
+const maxWaitingStatusEvents = 200_000;
 /** A busy member stores this share of `statusEventsPerRound`. */
 const shareWhileBusy = 1 / 10;
 /** Expired events are deleted once in this many rounds of storing. */
@@ -224,7 +224,7 @@ export class EventArchive {
    */
   #dueCount(): number {
     const { statusEventsPerRound, replacedBytes, isBusy } = this.#limits;
-    const mostWaiting = Math.min(mostWaitingStatusEvents, replacedBytes / bytesPerStatusEvent);
+    const mostWaiting = Math.min(maxWaitingStatusEvents, replacedBytes / bytesPerStatusEvent);
     const usual = isBusy() ? shareWhileBusy * statusEventsPerRound : statusEventsPerRound;
     let left = Math.max(usual, this.#waiting.length - mostWaiting);
     let count = 0;

@@ -9,7 +9,7 @@ export const askNextMemberMs = 2_000;
  * The wait grows with each unanswered request, up to this limit. Usually no member has earlier events, or a slow link
  * needs longer for a page.
  */
-const longestWaitMs = 60_000;
+const maxWaitMs = 60_000;
 
 interface Peers {
   send(to: NodeId, message: HistoryRequest | HistoryPage): void;
@@ -38,7 +38,7 @@ export class HistoryCopier {
     const revision = this.#archive.missingRevision;
     if (revision === null) return;
     const times = revision === this.#asked.revision ? this.#asked.times : 0;
-    if (nowMs - this.#asked.atMs < Math.min(times * askNextMemberMs, longestWaitMs)) return;
+    if (nowMs - this.#asked.atMs < Math.min(times * askNextMemberMs, maxWaitMs)) return;
     if (times > 0) this.#peerIndex++;
     this.#asked = { revision, atMs: nowMs, times: times + 1 };
     const others = peers();

@@ -1,5 +1,5 @@
 /** A loop sends its next request within this time after a response. The pace adds little to a slower loop. */
-const longestPauseMs = 250;
+const maxPauseMs = 250;
 
 /** A sender counts as sequential when it has waited for this long in consecutive rounds that look like a loop. */
 const sequentialMs = 900;
@@ -94,7 +94,7 @@ export class SequentialSenders {
 }
 
 function isSilent({ waiting, answeredMs }: Sender, nowMs: number): boolean {
-  return waiting === 0 && nowMs - answeredMs > longestPauseMs;
+  return waiting === 0 && nowMs - answeredMs > maxPauseMs;
 }
 
 function rateRound(sender: Sender, leastMs: number, nowMs: number): void {

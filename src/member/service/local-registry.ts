@@ -7,7 +7,7 @@ import { tooFewInstances } from '../../model/drains/refusal.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ExpectationResult } from '../../model/expectation.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
-import { longestTtlSeconds } from '../../model/lease-times.ts';
+import { maxTtlSeconds } from '../../model/lease-times.ts';
 import type {
   CommandResult,
   InstanceCommand,
@@ -162,7 +162,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const policy = this.#context.settings.ttlPolicy;
     // A Consul client sets only the time until an instance is unhealthy. The heartbeat interval is half of that time
     // and the removal time is twice that time, so the limits are widened to match.
-    const maximumSeconds = Math.min(2 * policy.maximumSeconds, longestTtlSeconds);
+    const maximumSeconds = Math.min(2 * policy.maximumSeconds, maxTtlSeconds);
     const wider = { ...policy, minimumSeconds: policy.minimumSeconds / 2, maximumSeconds };
     const parsed = parseRegistration(body, wider, (name) => this.#makeId(name));
     // The caller has just read the instance linearizably, so this member knows the current feature level.

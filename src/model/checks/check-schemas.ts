@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { endpointOf, endpointsOf, endpointText } from '../endpoints.ts';
 import { RegistryError } from '../errors.ts';
-import { longestTtlSeconds } from '../lease-times.ts';
+import { maxTtlSeconds } from '../lease-times.ts';
 import { hostedCheckKinds, maxHostedChecks } from '../nodes/hosted.ts';
 import type { Ttl } from '../records.ts';
 import { checkKinds, type TargetRule } from './check-kinds.ts';
@@ -15,7 +15,7 @@ const flag = z.boolean({ error: 'must be true or false' });
 const seconds = z
   .number({ error: 'must be a number of seconds' })
   .positive('must be more than 0 seconds')
-  .max(longestTtlSeconds, `must be at most ${longestTtlSeconds} seconds`);
+  .max(maxTtlSeconds, `must be at most ${maxTtlSeconds} seconds`);
 const thresholdRange = `must be a whole number from 1 to ${maxThreshold}`;
 const threshold = z.int({ error: thresholdRange }).min(1, thresholdRange).max(maxThreshold, thresholdRange);
 const httpToken = /^[\w!#$%&'*+.^`|~-]+$/;

@@ -6,7 +6,7 @@ import { isProbed } from '../checks/checks.ts';
 import { isLaterStep } from '../drains/runs.ts';
 import { environments, longName } from '../environment-names.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
-import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
+import { completeTtl, maxTtlSeconds, type TtlPolicy } from '../lease-times.ts';
 import type {
   Deregistration,
   HeartbeatFailure,
@@ -253,7 +253,7 @@ export function checkRegistrationValues(registration: Registration): void {
   const { heartbeat_interval, unhealthy_after, remove_after } = registration.ttl;
   if (
     !(0 < heartbeat_interval && heartbeat_interval < unhealthy_after && unhealthy_after < remove_after) ||
-    remove_after > longestTtlSeconds
+    remove_after > maxTtlSeconds
   ) {
     throw new RegistryError('validation_error', 'ttl must have three ascending lease times.', { field: 'ttl' });
   }

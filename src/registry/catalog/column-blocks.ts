@@ -20,7 +20,7 @@ import type { Row } from './rows.ts';
 const rowsPerBlock = 128;
 
 /** A block ends early at this length of its texts, because nothing can pause within a block. */
-const longestTexts = 64 * 1024;
+const maxTextsLength = 64 * 1024;
 
 const bytesPerRow = 6 * Float64Array.BYTES_PER_ELEMENT;
 
@@ -79,7 +79,7 @@ export function* linesOfColumns(instances: Iterable<Outline>): Generator<string,
     texts += middle;
     block.memoryBytes.push(memoryBytes);
     block.rests.push(owningNode || consulKeys ? { ...additions, owningNode, consulKeys } : (additions ?? 0));
-    if (block.ids.length === rowsPerBlock || texts.length >= longestTexts) yield takeLines();
+    if (block.ids.length === rowsPerBlock || texts.length >= maxTextsLength) yield takeLines();
   }
   if (block.ids.length > 0) yield takeLines();
 }

@@ -28,7 +28,7 @@ const maxValues = 20;
 const maxDependencies = 1_000;
 
 /** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
-const mostCopiedRows = 2_000;
+const maxCopiedRows = 2_000;
 
 /** A smaller service counts its spellings again for each reader, which saves the memory. */
 const leastRowsToKeepSpellings = 8;
@@ -264,7 +264,7 @@ export class ListedService implements Peers {
    */
   sortedOutlines(isOneOfMany = false): LazyList<Row> {
     const slots = this.slotsById();
-    if (!isOneOfMany && slots.length <= mostCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
+    if (!isOneOfMany && slots.length <= maxCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
     const rows = this.#parts.rows.frozen();
     return mapped(slots, (slot) => rows.at(slot));
   }

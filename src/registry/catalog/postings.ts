@@ -4,7 +4,7 @@ import { lowerBound } from '../../base/sorted-keys.ts';
  * Shorter lists are copied on insert, because a growing array reserves 16 spare slots, and most lists have one or two
  * members.
  */
-const mostCopied = 8;
+const maxCopied = 8;
 
 /**
  * A posting list: the members that have one value of an index. It always knows their number, but lists them only while
@@ -73,7 +73,7 @@ export class Postings<T extends string | number> {
   }
 
   #hold(held: T[], member: T): void {
-    if (held.length < mostCopied) this.#held = held.toSpliced(lowerBound(held, member), 0, member);
+    if (held.length < maxCopied) this.#held = held.toSpliced(lowerBound(held, member), 0, member);
     // Most added members are new instances, which have the highest lease id.
     else if ((held.at(-1) as T) < member) held.push(member);
     else held.splice(lowerBound(held, member), 0, member);

@@ -15,7 +15,7 @@ import { heldOnlyBy, withDrain, without } from './holders.ts';
 import type { Now } from './turns.ts';
 
 /** A check that runs rarely, and that has passed since the boot, keeps its instance drained for at most this time. */
-const longestHoldMs = 300_000;
+const maxHoldMs = 300_000;
 
 /** Whether the agent has registered the listed instance in another boot of its machine, or on another machine. */
 export function isOfOtherBoot(listed: Instance, registration: Registration): boolean {
@@ -80,7 +80,7 @@ export function hasProvedBoot({ registration, maintenance, status, checks = [] }
     if (given?.ofNode) return 0;
     const ownMs = holdMsOf({ ttl: registration.ttl, checks: [check] });
     // An agent probes at once after a boot, but only the whole TTL shows whether an initial status was true.
-    return given?.kind === 'ttl' && given.status !== 'critical' ? ownMs : Math.min(ownMs, longestHoldMs);
+    return given?.kind === 'ttl' && given.status !== 'critical' ? ownMs : Math.min(ownMs, maxHoldMs);
   });
   const holdMs = Math.max(maintenance.nodeRun.holdMs, ...times);
   return checks.every(({ sinceLeaseMs }) => leaseMs - sinceLeaseMs >= holdMs);

@@ -36,7 +36,7 @@ import { SessionTable } from './session-table.ts';
 export const restorePauseMs = 30_000;
 
 /** The result of a renewal reports this life for a session that has no TTL. */
-const longestLifeMs = 86_400_000;
+const maxLifeMs = 86_400_000;
 
 /**
  * The leases without an instance, and the locks that belong to them. Like the leases of instances, they are renewed by
@@ -96,7 +96,7 @@ export class Locks implements LockRules {
     const lease = this.leases.get(leaseId);
     if (!lease || !isRenewable(lease)) return null;
     this.leases.restart(lease);
-    const life = (lease.lifeMs ?? longestLifeMs) / 1_000;
+    const life = (lease.lifeMs ?? maxLifeMs) / 1_000;
     // Consul's clients renew at half of the TTL, and a session lives for twice its TTL.
     const interval = life / (lease.kind === 'session' ? 4 : 3);
     const ttl = { heartbeat_interval: interval, unhealthy_after: life, remove_after: life };

@@ -3,7 +3,7 @@ import type { JWTPayload } from 'jose';
 import { shortLine } from '../../base/text/printable.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { claimAt, differingClaims, hasClaim, mostShownValues, nameOf, requesterClaims } from './jwt-rules.ts';
+import { claimAt, differingClaims, hasClaim, maxShownValues, nameOf, requesterClaims } from './jwt-rules.ts';
 import { invalid } from './jwt-verification.ts';
 
 const quoted = (value: unknown, most = 200): string => shortLine(JSON.stringify(value), most);
@@ -47,7 +47,7 @@ export function noMatch(
 
 function valuesText(name: string, value: unknown): string {
   const values = [value].flat();
-  const shown = values.slice(0, mostShownValues).map((each) => quoted(each, 100));
+  const shown = values.slice(0, maxShownValues).map((each) => quoted(each, 100));
   return `The token has ${name}: ${shown.join(', ') || '[]'}${values.length > shown.length ? ' and more' : ''}.`;
 }
 

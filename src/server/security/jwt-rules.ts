@@ -7,7 +7,7 @@ import {
   type ClaimPatterns,
   expressionOf,
   isMap,
-  mostClaimCharacters,
+  maxClaimCharacters,
   placeholder,
   placeholdersIn,
 } from '../../config/security/jwt-claims.ts';
@@ -19,10 +19,10 @@ import { identityKinds, type Rights } from '../../model/tokens.ts';
 export const clockDifferenceMs = 60_000;
 
 /** Placeholders over several lists multiply. Matches beyond this number give no rights. */
-const mostMatches = 1_000;
+const maxMatches = 1_000;
 
 /** A refusal shows this many values of a claim. */
-export const mostShownValues = 5;
+export const maxShownValues = 5;
 
 /** The first of these claims that a token has names the client that asked for the token. Issuers differ in their choice. */
 export const requesterClaims = ['azp', 'client_id', 'appid'] as const;
@@ -144,7 +144,7 @@ export function nameOf(rules: readonly JwtIssuer[], claims: JWTPayload): string 
   // People can often choose their user name, so a prefix keeps it apart from addresses and from the names of tokens.
   const ofPerson = email?.includes('@') ? email : `user:${textAt('preferred_username') ?? claims.sub}`;
   const name = rule && !chosen ? ofPerson : ((chosen && textAt(chosen)) ?? String(claims.sub));
-  return printable(reservedNames.test(name) ? `jwt:${name}` : name).slice(0, mostClaimCharacters);
+  return printable(reservedNames.test(name) ? `jwt:${name}` : name).slice(0, maxClaimCharacters);
 }
 
 /** Returns whether the token has any value for a claim of a rule. */
@@ -171,17 +171,17 @@ function matchesOf(pattern: ClaimPattern, value: unknown): Captures[] {
     let matches: Captures[] = [{}];
     for (const [name, inner] of Object.entries(pattern as ClaimPatterns)) {
       const found = matchesOf(inner, claimAt(value, name));
-      matches = matches.flatMap((earlier) => found.map((more) => ({ ...earlier, ...more }))).slice(0, mostMatches);
+      matches = matches.flatMap((earlier) => found.map((more) => ({ ...earlier, ...more }))).slice(0, maxMatches);
     }
     return matches;
   }
   // Values are compared as text, because issuers differ: GitHub sends its ids and booleans as strings.
   const isScalar = typeof value === 'string' || typeof value === 'boolean' || Number.isSafeInteger(value);
   const text = isScalar ? String(value) : null;
-  const found = text !== null && text.length <= mostClaimCharacters && expressionOf(String(pattern)).exec(text);
+  const found = text !== null && text.length <= maxClaimCharacters && expressionOf(String(pattern)).exec(text);
   return found ? [{ ...found.groups }] : [];
 }
 
 function distinct(matches: readonly Captures[]): Captures[] {
-  return [...new Map(matches.map((each) => [JSON.stringify(each), each])).values()].slice(0, mostMatches);
+  return [...new Map(matches.map((each) => [JSON.stringify(each), each])).values()].slice(0, maxMatches);
 }

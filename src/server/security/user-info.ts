@@ -9,7 +9,7 @@ import type { JWTPayload } from 'jose';
 import { hashOf } from '../../api/access/secrets.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { UserInfoTokens } from '../sign-in/openid-client.ts';
-import { hasClaim, matchesClaim, mostShownValues } from './jwt-rules.ts';
+import { hasClaim, matchesClaim, maxShownValues } from './jwt-rules.ts';
 
 /** The claims from UserInfo count only for the rules of the client that has requested them. */
 export interface AppendedClaims {
@@ -80,7 +80,7 @@ function neededClaims(rules: readonly JwtIssuer[], signed: JWTPayload, userInfo:
     !(mixesAddresses && ['email', 'email_verified'].includes(name));
   // The first values stay even if they match no rule, because a refusal shows them.
   const shortened = (name: string, values: readonly unknown[]) =>
-    values.filter((value, i) => i <= mostShownValues || rules.some((rule) => matchesClaim(rule, name, value)));
+    values.filter((value, i) => i <= maxShownValues || rules.some((rule) => matchesClaim(rule, name, value)));
   return Object.fromEntries(
     Object.entries(userInfo)
       .filter(([name]) => isNeeded(name))

@@ -27,7 +27,7 @@ type Check = z.infer<typeof checkList>[number];
 const pauseMs = 100;
 
 /** The longest pause after a request to Consul has failed. */
-export const longestPauseMs = 1_000;
+export const maxPauseMs = 1_000;
 
 const noChanges = (): Changes => ({ everything: false, services: new Set(), nodes: new Set() });
 
@@ -106,7 +106,7 @@ export class ConsulChanges {
       }
       await sleep(facilities, pauseMs, signal);
     };
-    return { started, ended: reading.repeat(query, { signal, longestPauseMs }) };
+    return { started, ended: reading.repeat(query, { signal, longestPauseMs: maxPauseMs }) };
   }
 
   #noteChecks(list: readonly Check[]): void {

@@ -7,7 +7,7 @@ import type { Origin, OriginContext, Report } from '../origin.ts';
 import { OriginError } from '../origin-error.ts';
 import type { Log, Problem } from '../problems.ts';
 import type { ConsulApi } from './consul-api.ts';
-import { type Changes, ConsulChanges, longestPauseMs } from './consul-changes.ts';
+import { type Changes, ConsulChanges, maxPauseMs } from './consul-changes.ts';
 import { ConsulReads } from './consul-reads.ts';
 import { syncedInstance } from './synced-instance.ts';
 
@@ -74,7 +74,7 @@ export class ConsulFollower implements Origin {
       await sleep(facilities, Math.min(facilities.monotonicMs() - startMs, probeEveryMs), signal);
       await changes.next(probeEveryMs);
     };
-    await Promise.all([changes.ended, reading.repeat(attempt, { signal, longestPauseMs })]);
+    await Promise.all([changes.ended, reading.repeat(attempt, { signal, longestPauseMs: maxPauseMs })]);
   }
 
   async #round(reads: ConsulReads, watched: ConsulChanges, { facilities, report }: OriginContext): Promise<void> {

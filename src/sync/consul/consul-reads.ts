@@ -12,7 +12,7 @@ export interface Indexed<T> {
 const waitSeconds = 60;
 
 /** Consul adds up to a sixteenth to the wait of a blocking query. */
-const longestWaitMs = waitSeconds * 1_000 * (17 / 16);
+const maxWaitMs = waitSeconds * 1_000 * (17 / 16);
 
 const serviceTags = z.record(z.string(), z.array(z.string()).nullable());
 
@@ -53,7 +53,7 @@ export class ConsulReads {
   /** Sends a blocking query. With the index 0, it returns at once. */
   changeAfter<T>(index: number, path: string, schema: z.ZodType<T>): Promise<Indexed<T>> {
     if (index === 0) return this.#read(path, { leader: '' }, schema);
-    return this.#read(path, { leader: '', index: String(index), wait: `${waitSeconds}s` }, schema, longestWaitMs);
+    return this.#read(path, { leader: '', index: String(index), wait: `${waitSeconds}s` }, schema, maxWaitMs);
   }
 
   /** The parameter `leader` overrides an agent's `discovery_max_stale`, which would allow old results. */

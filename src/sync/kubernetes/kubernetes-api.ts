@@ -14,7 +14,7 @@ const watchSeconds = 20;
 export const silenceMs = (watchSeconds + 10) * 1_000;
 const pageSize = 500;
 /** A wrong `Retry-After` from a proxy must not stop the sync for hours. */
-const longestRetryAfterSeconds = 300;
+const maxRetryAfterSeconds = 300;
 
 export interface Selection {
   readonly resource: Resource;
@@ -232,7 +232,7 @@ export class KubernetesApi implements Disposable {
 
 /** Kubernetes sends `Retry-After` in seconds, and never as a date. */
 function retryAfterMsOf(seconds: unknown): number {
-  return Number(seconds) > 0 ? Math.min(Number(seconds), longestRetryAfterSeconds) * 1_000 : 0;
+  return Number(seconds) > 0 ? Math.min(Number(seconds), maxRetryAfterSeconds) * 1_000 : 0;
 }
 
 /** Stops waiting for work that other callers share. */

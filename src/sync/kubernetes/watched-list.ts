@@ -6,7 +6,7 @@ import { type KubernetesApi, KubernetesError, type ObjectEvent, type Selection }
 import { type KubernetesObject, keyOf } from './objects.ts';
 
 const shortestWatchMs = 250;
-const longestPauseMs = 5_000;
+const maxPauseMs = 5_000;
 
 const statusOf = (error: unknown) => (error instanceof KubernetesError ? error.status : null);
 
@@ -66,7 +66,7 @@ export class WatchedList<Item extends KubernetesObject> {
       });
     return this.#reading.repeat(attempt, {
       signal,
-      longestPauseMs,
+      longestPauseMs: maxPauseMs,
       // With the status 410, the server has dropped the version at which the watch wanted to continue.
       isRoutine: (error) => statusOf(error) === 410,
       askedPauseMs: (error) => (error instanceof KubernetesError ? error.retryAfterMs : 0),

@@ -14,7 +14,7 @@ export interface ProbeHost {
   onFailed(error: unknown): void;
 }
 
-const longestIntervalMs = 2_000;
+const maxIntervalMs = 2_000;
 
 /** The sync asks for a `progress` event after this much silence. */
 export const progressSeconds = 1;
@@ -46,7 +46,7 @@ export class RegionProbe {
   constructor(facilities: Facilities, unknownAfterMs: number, host: ProbeHost) {
     this.#facilities = facilities;
     this.#host = host;
-    this.intervalMs = Math.min(longestIntervalMs, Math.ceil(unknownAfterMs / 2 / trustedIntervals));
+    this.intervalMs = Math.min(maxIntervalMs, Math.ceil(unknownAfterMs / 2 / trustedIntervals));
   }
 
   reached(revision: number): void {

@@ -11,7 +11,7 @@ import { Backoff } from './backoff.ts';
 import { BoundedQueue } from './bounded-queue.ts';
 import { isRefusal, keepaliveOptions, lanePath, toBuffer } from './peer-service.ts';
 import { type ProbeProblem, probe } from './probe.ts';
-import { mostHandshakeTimeouts, type TransportTimings } from './timings.ts';
+import { maxHandshakeTimeouts, type TransportTimings } from './timings.ts';
 
 const { connectivityState } = grpc;
 
@@ -233,7 +233,7 @@ export class PeerConnection {
   }
 
   #allowSlowerHandshake(): void {
-    const longestMs = mostHandshakeTimeouts * this.#options.timings.handshakeTimeoutMs;
+    const longestMs = maxHandshakeTimeouts * this.#options.timings.handshakeTimeoutMs;
     this.#timings = { ...this.#timings, handshakeTimeoutMs: Math.min(2 * this.#timings.handshakeTimeoutMs, longestMs) };
   }
 

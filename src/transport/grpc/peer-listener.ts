@@ -41,7 +41,7 @@ const maxHandshakes = 64;
  * The most bytes that a client may send in a TLS handshake. Members send 2 KB, or 3 KB with a post-quantum key
  * exchange.
  */
-const mostHandshakeBytes = 4 * 1024;
+const maxHandshakeBytes = 4 * 1024;
 
 /**
  * How long an address is blocked after a failed handshake. Only members can create valid server names, but whoever
@@ -146,7 +146,7 @@ export class PeerListener {
     this.#unchecked.delete(socket);
     this.#noteHandshake(this.#handshakes, socket);
     const { remoteAddress, remotePort } = socket;
-    const stream = new ShortHandshake(socket, mostHandshakeBytes, () => {
+    const stream = new ShortHandshake(socket, maxHandshakeBytes, () => {
       this.#end(socket, otherSecret);
       this.#suspend(remoteAddress);
     });

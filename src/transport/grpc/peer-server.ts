@@ -10,7 +10,7 @@ import type { PeerIdentity, PeerMessage, TransportHandler } from '../transport.t
 import { PeerListener } from './peer-listener.ts';
 import { keepaliveOptions, peerService } from './peer-service.ts';
 import { RepeatedReasons } from './repeated-reasons.ts';
-import { mostHandshakeTimeouts, type TransportTimings } from './timings.ts';
+import { maxHandshakeTimeouts, type TransportTimings } from './timings.ts';
 
 export interface PeerServerOptions {
   /** The address as `host:port`. */
@@ -38,7 +38,7 @@ const maxConnections = 112;
 /**
  * The server's handshake timeout, in multiples of `handshakeTimeoutMs`. It is longer than a client's longest timeout.
  */
-const handshakeTimeouts = mostHandshakeTimeouts + 1;
+const handshakeTimeouts = maxHandshakeTimeouts + 1;
 
 /** The length at which a refusal reason is cut for the log, because it can contain text that the sender chose. */
 const maxReasonCharacters = 300;

@@ -21,7 +21,7 @@ export interface ProbeProblem {
  * The most bytes that a server may send up to its first HTTP/2 frames. Members send 3 KB, or 4 KB with a post-quantum
  * key exchange.
  */
-const mostHandshakeBytes = 6 * 1024;
+const maxHandshakeBytes = 6 * 1024;
 
 /** Connection preface and empty settings (RFC 9113, section 3.4). A server with TLS closes the connection when it gets this. */
 const preface = Buffer.concat([
@@ -101,7 +101,7 @@ export function probe(
 }
 
 function connectTls(socket: Socket, security: tls.ConnectionOptions, exceeded: () => void): tls.TLSSocket {
-  const stream = new ShortHandshake(socket, mostHandshakeBytes, exceeded);
+  const stream = new ShortHandshake(socket, maxHandshakeBytes, exceeded);
   const secure = tls.connect({ ...security, socket: stream });
   stream.readBy(secure);
   return secure;

@@ -28,7 +28,7 @@ export interface TransportTimings {
 }
 
 /** The longest handshake timeout, as a multiple of `handshakeTimeoutMs`. */
-export const mostHandshakeTimeouts = 4;
+export const maxHandshakeTimeouts = 4;
 
 export const defaultTimings: TransportTimings = {
   connectTimeoutMs: 1_000,

@@ -9,7 +9,7 @@ const handshakeRecord = 22;
 const messageHeaderBytes = 4;
 
 /** The size limit of a ClientHello. Members send up to 2 KB. */
-const mostBytes = 4 * 1024;
+const maxBytes = 4 * 1024;
 
 /** A fatal alert, handshake_failure (RFC 8446, section 6.2). */
 const handshakeFailure = Buffer.from([21, 3, 3, 0, 2, 2, 40]);
@@ -62,7 +62,7 @@ function problemOf(header: Buffer): string | null {
   const recordBytes = header.readUInt16BE(3);
   // A record that is too short for the message header is rejected: OpenSSL would read the length from the next record.
   const isDivided = recordBytes < messageHeaderBytes;
-  return isDivided || Math.max(recordBytes, header.readUIntBE(6, 3)) > mostBytes
+  return isDivided || Math.max(recordBytes, header.readUIntBE(6, 3)) > maxBytes
     ? 'its TLS handshake begins with a message that no member sends'
     : null;
 }

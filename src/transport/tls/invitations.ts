@@ -18,10 +18,10 @@ import { ServerNames } from './server-names.ts';
  * The most open invitations, because each costs an HMAC in every handshake without a member's server name. A further
  * invitation replaces the oldest.
  */
-export const mostInvitations = 16;
+export const maxInvitations = 16;
 
 const exchangeMs = 10_000;
-const mostMessageBytes = 64 * 1024;
+const maxMessageBytes = 64 * 1024;
 
 /** An invitation consists of the SHA-256 hash of the CA's public key, and the invitation's own secret key. */
 const invitationPattern = /^mjt_([\w-]{43})\.([\w-]{32})$/;
@@ -76,7 +76,7 @@ export class Invitations {
     const key = randomBytes(24).toString('base64url');
     this.#open.add({ ...terms, key, serverNames: serverNamesOf(key), expiresAtMs: performance.now() + validMs, admit });
     const [oldest] = this.#open;
-    if (oldest && this.#open.size > mostInvitations) this.#open.delete(oldest);
+    if (oldest && this.#open.size > maxInvitations) this.#open.delete(oldest);
     return `mjt_${fingerprintOf(deriveAuthorityKey(secret, clusterId))}.${key}`;
   }
 
@@ -211,7 +211,7 @@ function readLine(connection: Duplex): Promise<string | null> {
     connection.on('data', (part: string) => {
       text += part;
       if (part.includes('\n')) resolve(text.slice(0, text.indexOf('\n')));
-      else if (text.length > mostMessageBytes) connection.destroy();
+      else if (text.length > maxMessageBytes) connection.destroy();
     });
   });
 }

@@ -9,7 +9,7 @@ const charactersBeforeDomain = 65;
 /**
  * How many used names are remembered to reject replays. Members open connections rarely, so this covers a long time.
  */
-const mostUsedNames = 10_000;
+const maxUsedNames = 10_000;
 
 /**
  * Creates and verifies the server name (SNI) in a TLS ClientHello. The name proves that the client knows the cluster
@@ -42,7 +42,7 @@ export class ServerNames {
     if (this.#used.has(nonce) || !this.isFor(this.#nodeId, name)) return false;
     this.#used.add(nonce);
     const [oldest = ''] = this.#used;
-    if (this.#used.size > mostUsedNames) this.#used.delete(oldest);
+    if (this.#used.size > maxUsedNames) this.#used.delete(oldest);
     return true;
   }
 

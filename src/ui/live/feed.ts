@@ -32,10 +32,10 @@ const slowFromMs = responseTimeoutMs / 4;
  * If the last status is older than this, the computer slept or no page was visible, and the feed reads everything
  * again.
  */
-const longestGapMs = 3 * monitorEveryMs + responseTimeoutMs;
+const maxGapMs = 3 * monitorEveryMs + responseTimeoutMs;
 
 /** The feed forgets a page that sends nothing for this long, because the page is closed, hidden or frozen. */
-const longestSilenceMs = 5 * repeatEveryMs;
+const maxSilenceMs = 5 * repeatEveryMs;
 
 /**
  * The feed asks for the addresses of the members this often. A member can start while a page is open, and soon be the
@@ -175,7 +175,7 @@ export class Feed {
    */
   #forgetSilent(): void {
     for (const [port, requestedAtMs] of this.#ports) {
-      if (performance.now() - requestedAtMs > longestSilenceMs) this.#forget(port);
+      if (performance.now() - requestedAtMs > maxSilenceMs) this.#forget(port);
     }
   }
 
@@ -213,7 +213,7 @@ export class Feed {
   #heard(status: ClusterStatus): void {
     const heardAtMs = Date.now();
     const { state, heardAtMs: lastHeardAtMs, ledAtMs, isStatusOnly } = this.#connection;
-    const wasAway = state !== 'live' || Math.abs(heardAtMs - lastHeardAtMs) > longestGapMs;
+    const wasAway = state !== 'live' || Math.abs(heardAtMs - lastHeardAtMs) > maxGapMs;
     const { clusterIdentity: before } = this.#connection;
     const clusterIdentity = status.cluster_identity ?? before;
     const isOtherCluster = before !== null && clusterIdentity !== before;

@@ -1,7 +1,7 @@
 import type { ViewUpdate } from './view.ts';
 
 /** A slow or failing query delays the new values of the other queries by at most this time. */
-const longestWaitMs = 500;
+const maxWaitMs = 500;
 
 /**
  * Shows the new values of a page's views (API queries) at the same moment. Each view is a separate request, and without
@@ -38,7 +38,7 @@ export class Together {
     if (revision) this.#revisions.set(key, revision);
     if (this.#waiting.size === 0) return;
     if (Math.min(...this.#revisions.values()) >= this.#dueRevision) this.#showWaiting();
-    else this.#timer ??= setTimeout(() => this.#showWaiting(), longestWaitMs);
+    else this.#timer ??= setTimeout(() => this.#showWaiting(), maxWaitMs);
   }
 
   remove(key: string): void {

@@ -11,7 +11,7 @@ interface Section {
   readonly text: string;
 }
 
-const mostResults = 20;
+const maxResults = 20;
 const excerptCharacters = 180;
 
 const top = (document.currentScript as HTMLScriptElement).src;
@@ -72,7 +72,7 @@ async function search(): Promise<void> {
   if (!loaded) status.textContent = 'Cannot load the text of the manual. Check the connection, and search again.';
   else if (found.length === 0) status.textContent = 'No section has these words.';
   else status.textContent = exact.length > 0 ? 'Sections with these words' : 'Sections with similar words';
-  list.replaceChildren(...found.slice(0, mostResults).map(resultItem));
+  list.replaceChildren(...found.slice(0, maxResults).map(resultItem));
   results.hidden = query === '' || !area.contains(document.activeElement);
 }
 

@@ -13,7 +13,7 @@ import { validRegistration } from '../bad-input-cases.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { send } from '../http.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../servers.ts';
-import { inUse, mostOfOneClient, smallBudget, stopClockOfHeldMemory } from './places.ts';
+import { inUse, maxPerClient, smallBudget, stopClockOfHeldMemory } from './places.ts';
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -114,7 +114,7 @@ describe('a gRPC client that does not read', () => {
     const { server, client } = await grpcWithLongList({ budget });
     const passTimeout = stopClockOfHeldMemory();
     const session = await deafSession(server.address);
-    await Promise.all(Array.from({ length: mostOfOneClient }, () => once(ask(session), 'response')));
+    await Promise.all(Array.from({ length: maxPerClient }, () => once(ask(session), 'response')));
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('code', status.UNAVAILABLE);
     passTimeout();
     await until(() => inUse(budget).length === 0, 'the end of the responses');
@@ -126,7 +126,7 @@ describe('a gRPC client that does not read', () => {
     const session = await deafSession(server.address, '127.0.0.2');
     const responses = await Promise.all(Array.from({ length: 8 }, () => once(ask(session), 'response')));
     const refused = responses.filter(([headers]) => headers['grpc-status'] === String(status.UNAVAILABLE));
-    expect(refused).toHaveLength(8 - mostOfOneClient);
+    expect(refused).toHaveLength(8 - maxPerClient);
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('response');
   });
 

@@ -10,7 +10,7 @@ import { destroySession } from '../../http2/destroy-session.ts';
 import { definitionOf, requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../servers.ts';
 import { holdTurns } from '../slow-turns.ts';
-import { fillLane, inUse, mostOfOneClient, smallBudget, takePlaces } from './places.ts';
+import { fillLane, inUse, maxPerClient, smallBudget, takePlaces } from './places.ts';
 
 const target = { name: 'web', id: 'a' };
 const registration = { ...target, version: '1.0.0', interfaces: { CLI: 'web' } };
@@ -210,8 +210,8 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     const { budget, fake, send } = await start(protocol);
     fake.listBytes = 0;
     const letGo = fake.hold();
-    const accepted = Array.from({ length: mostOfOneClient }, () => send(name).status);
-    await fake.held(mostOfOneClient);
+    const accepted = Array.from({ length: maxPerClient }, () => send(name).status);
+    await fake.held(maxPerClient);
     expect(await send(name).status).toBe(refusal);
     expect(takePlaces(budget, lane, 'other')).toHaveLength(2);
     letGo();

@@ -4,7 +4,7 @@ import { Budget, type CallLane, type Ticket } from '../../../src/api/admission/b
 const lanes = ['heartbeat', 'monitoring', 'request', 'watch'] as const;
 
 /** One client gets 5 of 9 places if all are free, and otherwise fewer. */
-export const mostOfOneClient = 5;
+export const maxPerClient = 5;
 const size = { places: 9, bytes: 9 * 16 * 1024 };
 const responseBytes = 1_000_000;
 
@@ -45,7 +45,7 @@ export function inUse(budget: Budget): string[] {
   const busy: string[] = lanes.filter((lane) => {
     const tickets = takePlaces(budget, lane, 'probe');
     for (const ticket of tickets) ticket.close();
-    return tickets.length !== mostOfOneClient;
+    return tickets.length !== maxPerClient;
   });
   const all = budget.responses.begin('probe', responseBytes);
   if (all instanceof Promise) {

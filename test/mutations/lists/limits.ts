@@ -455,7 +455,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'Responses to PING that nobody reads take any amount of memory',
     file: 'src/http2/sender.ts',
-    search: 'if (++this.#controlFrames > mostControlFrames) {',
+    search: 'if (++this.#controlFrames > maxControlFrames) {',
     replacement: 'if (this.#controlFrames < 0) {',
     caughtBy: [{ test: 'test/http2/connection.test.ts', named: 'whose responses are not read takes little memory' }],
   },

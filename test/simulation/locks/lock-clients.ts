@@ -4,7 +4,7 @@ import { type ClientSurroundings, isFailure } from './surroundings.ts';
 import { Tenures } from './tenures.ts';
 
 const clientsOfAKind = 3;
-const longestStallMs = 7_000;
+const maxStallMs = 7_000;
 const kinds = Object.keys(bidKinds) as BidKind[];
 
 export interface LockClientSettings {
@@ -115,7 +115,7 @@ export class LockClients {
         void bid.takeAway(random.pick(['gently', 'abruptly'] as const));
       }
       // A holder that stalls shows whether the next one begins too early.
-      await sleep(mishap ? Math.min(random.between(0.5, 1.5) * lifeMs, longestStallMs) : random.between(200, 600));
+      await sleep(mishap ? Math.min(random.between(0.5, 1.5) * lifeMs, maxStallMs) : random.between(200, 600));
       if (tenure.hasHeld && nowMs() < this.#cutOffUntilMs) await sleep(this.#cutOffUntilMs - nowMs());
     }
     this.tenures.stop(tenure);

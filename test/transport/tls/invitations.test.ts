@@ -4,7 +4,7 @@ import { connect } from 'node:tls';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parseAddress } from '../../../src/transport/address.ts';
 import { PeerListener } from '../../../src/transport/grpc/peer-listener.ts';
-import { type Admit, Invitations, mostInvitations, redeem } from '../../../src/transport/tls/invitations.ts';
+import { type Admit, Invitations, maxInvitations, redeem } from '../../../src/transport/tls/invitations.ts';
 import { peerTls } from '../../../src/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../../src/transport/tls/server-names.ts';
 import { freePorts } from '../../harness/cluster.ts';
@@ -92,7 +92,7 @@ test('an invitation stays valid when the wall clock jumps', async () => {
 });
 
 test('a member keeps a limited number of invitations', async () => {
-  const [oldest = '', next = ''] = Array.from({ length: mostInvitations + 1 }, () => invite());
+  const [oldest = '', next = ''] = Array.from({ length: maxInvitations + 1 }, () => invite());
   await expect(use(oldest)).rejects.toThrow(refusal);
   await use(next);
 });

@@ -25,7 +25,7 @@ MAX_IDLE = 8
 MAX_IDLE_SECONDS = 50.0
 
 #: From the name lookup to the end of the TLS handshake. A healthy member accepts a connection within a round trip.
-LONGEST_CONNECT_SECONDS = 2.0
+MAX_CONNECT_SECONDS = 2.0
 
 #: Codes of OpenSSL: the certificate is for another host name or IP address; no trusted CA has signed it.
 _OTHER_NAME = (62, 64)
@@ -139,7 +139,7 @@ class Connections:
         Raises:
             NotSentError: it could not be opened in time.
         """
-        deadline = clock.monotonic() + min(LONGEST_CONNECT_SECONDS, limit_seconds)
+        deadline = clock.monotonic() + min(MAX_CONNECT_SECONDS, limit_seconds)
         if self._is_closed:
             raise NotSentError(f"the connections to {self._address} are closed")
         address, pid = self._address, os.getpid()

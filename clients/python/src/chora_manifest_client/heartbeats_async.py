@@ -18,7 +18,7 @@ from .kept_registration import Beat
 from .locks.term import AsyncLead, AsyncLeadRunner
 
 #: If a task is cancelled while it deregisters, it blocks the event loop for at most this long.
-_LONGEST_BLOCK_SECONDS = 1.0
+_MAX_BLOCK_SECONDS = 1.0
 
 
 class AsyncHeartbeatManager(HeartbeatManagerBase):
@@ -95,7 +95,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             await asyncio.wait(ending)
         except asyncio.CancelledError:
             # AnyIO cancels each `await` of a cancelled task. The program may close the client next.
-            wait(released, timeout=_LONGEST_BLOCK_SECONDS)
+            wait(released, timeout=_MAX_BLOCK_SECONDS)
             raise
 
     async def resign(self) -> bool:

@@ -16,10 +16,10 @@ _logger = logging.getLogger("chora_manifest_client")
 
 #: How long a member that failed is avoided: doubled with each failure, up to the second value.
 _FIRST_REST_SECONDS = 0.1
-_LONGEST_REST_SECONDS = 5.0
+_MAX_REST_SECONDS = 5.0
 
 #: The longest time that a member can ask to be left alone.
-LONGEST_ASKED_SECONDS = 60.0
+MAX_ASKED_SECONDS = 60.0
 
 #: Clients wait longer than a member asked, by a random part of up to this share.
 _ASKED_SPREAD = 0.1
@@ -166,8 +166,8 @@ class Members:
             known.failed_at = now
             known.failures += 1
             self._discover_at = min(self._discover_at, now + _SEARCH_AFTER_SECONDS)
-        rest_seconds = min(_LONGEST_REST_SECONDS, _FIRST_REST_SECONDS * 2.0 ** min(10, known.failures - 1))
-        asked_seconds = min(LONGEST_ASKED_SECONDS, retry_after_seconds or 0.0)
+        rest_seconds = min(_MAX_REST_SECONDS, _FIRST_REST_SECONDS * 2.0 ** min(10, known.failures - 1))
+        asked_seconds = min(MAX_ASKED_SECONDS, retry_after_seconds or 0.0)
         # Random, so that the clients of a member do not return to it all at once.
         spread_seconds = max(rest_seconds, asked_seconds * _ASKED_SPREAD) * (0.5 + self._environment.random() / 2)
         known.rests_until = max(known.rests_until, now + asked_seconds + spread_seconds)

@@ -15,12 +15,12 @@ from .heartbeats import HeartbeatManager, HeartbeatManagerBase
 from .heartbeats_async import AsyncHeartbeatManager
 from .kept_registration import Beat
 from .leases import Leases
-from .members import LONGEST_ASKED_SECONDS
+from .members import MAX_ASKED_SECONDS
 
 _logger = logging.getLogger("chora_manifest_client")
 
 #: Between two attempts at a first registration.
-_LONGEST_PAUSE_SECONDS = 10.0
+_MAX_PAUSE_SECONDS = 10.0
 _PART_SECONDS = 0.25
 
 
@@ -59,8 +59,8 @@ class _Block:
 
         Raises the error if a signal asked the program to end. Uvicorn only notes a signal until the application has started.
         """
-        asked_seconds = min(LONGEST_ASKED_SECONDS, error.retry_after_seconds or 0.0)
-        seconds = asked_seconds + self.manager.first_attempts.next_delay_seconds(_LONGEST_PAUSE_SECONDS)
+        asked_seconds = min(MAX_ASKED_SECONDS, error.retry_after_seconds or 0.0)
+        seconds = asked_seconds + self.manager.first_attempts.next_delay_seconds(_MAX_PAUSE_SECONDS)
         handlers = self._exit_handlers
         handlers.install()
         try:

@@ -15,7 +15,7 @@ _USABLE_SECONDS = 60.0
 
 #: A function that has not returned is called again after this time. Each call can cost a thread for good, so the time doubles.
 _FIRST_PATIENCE_SECONDS = 5.0
-_LONGEST_PATIENCE_SECONDS = 300.0
+_MAX_PATIENCE_SECONDS = 300.0
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class TokenFunction:
         if running is None:
             running = self._start(queue.SimpleQueue(), _FIRST_PATIENCE_SECONDS)
         elif running.empty() and began_at - self._started_at >= self._patience_seconds:
-            self._start(running, min(_LONGEST_PATIENCE_SECONDS, 2 * self._patience_seconds))
+            self._start(running, min(_MAX_PATIENCE_SECONDS, 2 * self._patience_seconds))
         try:
             outcome = running.get(timeout=max(0.0, limit_seconds))
         except queue.Empty:

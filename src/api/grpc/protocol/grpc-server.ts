@@ -23,7 +23,7 @@ const connectionOptions: ConnectionOptions = {
   nowMs: () => performance.now(),
 };
 
-const mostPathCharacters = 100;
+const maxPathCharacters = 100;
 
 const aliveCheckMs = 10_000;
 const quietChecks = 3;
@@ -83,7 +83,7 @@ export class GrpcServer {
     }
     // The path is shortened: with HPACK, a few bytes can refer to a long path, and repeating it in each response would
     // fill the memory.
-    const details = `The server does not implement the method ${path.slice(0, mostPathCharacters)}`;
+    const details = `The server does not implement the method ${path.slice(0, maxPathCharacters)}`;
     return this.#methods.get(path) ?? { code: grpcStatus.UNIMPLEMENTED, details };
   }
 

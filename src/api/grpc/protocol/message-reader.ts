@@ -8,13 +8,13 @@ const prefixBytes = 5;
  * The highest compression ratio that is accepted. It limits the work that one byte from a client can cause. Batches of
  * heartbeats have a ratio of about 10.
  */
-const mostCompression = 100;
+const maxCompression = 100;
 
 /**
  * The size limit for a compressed message. Empty deflate blocks take about 50 ms per MiB, and a limit on the
  * uncompressed size would not stop that work.
  */
-const mostCompressedBytes = 1024 * 1024;
+const maxCompressedBytes = 1024 * 1024;
 
 const empty = Buffer.alloc(0);
 const smallestBytes = 64;
@@ -77,8 +77,8 @@ export class MessageReader {
     const flag = this.#buffer[this.#start];
     if (flag !== 0 && (flag !== 1 || this.#encoding !== 'gzip')) throw wrongCompression(flag, this.#encoding);
     this.#checkLength(length);
-    if (flag === 1 && length > mostCompressedBytes) {
-      const details = `A compressed message can have at most ${mostCompressedBytes} bytes. Send less at once.`;
+    if (flag === 1 && length > maxCompressedBytes) {
+      const details = `A compressed message can have at most ${maxCompressedBytes} bytes. Send less at once.`;
       throw { code: grpcStatus.RESOURCE_EXHAUSTED, details };
     }
     const start = this.#start + prefixBytes;
@@ -98,8 +98,8 @@ export class MessageReader {
   #decompressed(message: Buffer): Buffer {
     const length = message.length < 4 ? 0 : message.readUInt32LE(message.length - 4);
     this.#checkLength(length);
-    if (length > mostCompression * message.length) {
-      const details = `The message is compressed by a factor of more than ${mostCompression}. Send it uncompressed.`;
+    if (length > maxCompression * message.length) {
+      const details = `The message is compressed by a factor of more than ${maxCompression}. Send it uncompressed.`;
       throw { code: grpcStatus.RESOURCE_EXHAUSTED, details };
     }
     try {

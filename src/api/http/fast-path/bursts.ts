@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers';
 
 /** A burst is limited to this many writes, because the scheduler does not count their time. */
-const mostWrites = 64;
+const maxWrites = 64;
 
 const writes: (() => void)[] = [];
 
@@ -10,7 +10,7 @@ const writes: (() => void)[] = [];
  * faster, because the kernel's code stays in the CPU cache and the reading processes stay awake.
  */
 export function inBurst(write: () => void): void {
-  if (writes.push(write) === mostWrites) endBurst();
+  if (writes.push(write) === maxWrites) endBurst();
   else if (writes.length === 1) setImmediate(endBurst);
 }
 

@@ -15,7 +15,7 @@ interface AuditFlags extends OperatorFlags {
 }
 
 /** A member returns at most this many entries in one response. */
-const mostPerPage = 1_000;
+const maxPerPage = 1_000;
 
 const columns: readonly Column<AuditEntry>[] = [
   { title: 'TIME', value: ({ at }) => at },
@@ -65,7 +65,7 @@ async function latestEntries(flags: AuditFlags): Promise<AuditPage> {
   const entries: AuditEntry[] = [];
   let next: number | undefined;
   do {
-    const query = new URLSearchParams({ ...since, limit: String(Math.min(mostPerPage, limit - entries.length)) });
+    const query = new URLSearchParams({ ...since, limit: String(Math.min(maxPerPage, limit - entries.length)) });
     if (next !== undefined) query.set('before', String(next));
     const response = await callAsOperator(flags, { method: 'GET', path: '/v1/audit', query }).catch(explainNotFound);
     const page = (await json(response)) as AuditPage;

@@ -18,7 +18,7 @@ import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
 import {
   bestOf,
   isFromRemovedMember,
-  longestWaitMs,
+  maxWaitMs,
   renderRemoval,
   renderTolerance,
   survey,
@@ -129,7 +129,7 @@ ${secretHelp}`,
     .argument(...memberArgument)
     .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
     .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
-      const views = await viewsOf(flags, longestWaitMs);
+      const views = await viewsOf(flags, maxWaitMs);
       for (const { status } of views) if (status) refuseRemovalOfIntactVoter(id, status);
       if (flags.dryRun) return io.write(`${await effectOfRemoval(id, views, flags)} Nothing was changed.\n`);
       // The remaining failure tolerance is computed before the removal, because the removed member can be the only
@@ -201,7 +201,7 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   if (data !== null) return io.write(data);
   const { id, token, address, node, expires_at, secret_file } = invitation;
   const isLocal = isLoopback(parseAddress(address).host);
-  const cluster = isLocal ? (await viewsOf(flags, longestWaitMs)).find(({ status }) => status?.leader) : undefined;
+  const cluster = isLocal ? (await viewsOf(flags, maxWaitMs)).find(({ status }) => status?.leader) : undefined;
   const options = isLocal ? ` ${await optionsOnSameMachine(node, cluster?.status ?? null)}` : '';
   const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
   io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
@@ -242,14 +242,14 @@ function clusterIn(views: readonly View[], url: string): ClusterStatus {
 }
 
 async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
-  const views = await viewsOf(flags, longestWaitMs);
+  const views = await viewsOf(flags, maxWaitMs);
   const status = clusterIn(views, flags.url);
   const known = status.members.find((member) => member.id === id);
   if (!known) {
     const ids = status.members.map((member) => member.id).join(', ');
     throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
   }
-  const view = (await survey(views, flags, longestWaitMs)).verified.find((each) => each.status?.node === id);
+  const view = (await survey(views, flags, maxWaitMs)).verified.find((each) => each.status?.node === id);
   if (!view?.status) {
     throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
   }
@@ -268,11 +268,11 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
 }
 
 /**
- * Polls the status until a failure is tolerated, for at most `longestWaitMs`. Just after a change of leader, a member
+ * Polls the status until a failure is tolerated, for at most `maxWaitMs`. Just after a change of leader, a member
  * briefly reports that no failure is tolerated.
  */
 async function settledStatus({ address, member, options }: View): Promise<View['status']> {
-  const untilMs = performance.now() + longestWaitMs;
+  const untilMs = performance.now() + maxWaitMs;
   for (; ; await delay(100)) {
     const { status } = await viewOf(address, member, options);
     if (status?.failures_tolerated !== 0 || performance.now() > untilMs) return status;
@@ -290,7 +290,7 @@ async function addressOfOther(
 ): Promise<string | undefined> {
   const [own, ...more] = views.flatMap(({ status }) => status ?? []);
   if (own?.node !== leaving || more.length > 0) return undefined;
-  const { verified } = await survey(views, flags, longestWaitMs);
+  const { verified } = await survey(views, flags, maxWaitMs);
   return verified.find(({ status }) => status?.leader && status.node !== leaving)?.address;
 }
 

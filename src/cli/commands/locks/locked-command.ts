@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { errorText } from '../../../base/text/error-text.ts';
 import { onAbort } from '../../../client/calls/ending.ts';
 import type { HeldLock } from '../../../client/index.ts';
-import { longestGraceMs, machineMs, ProcessTree } from '../../lock/process-tree.ts';
+import { machineMs, maxGraceMs, ProcessTree } from '../../lock/process-tree.ts';
 import { Watchdog } from '../../lock/watchdog.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { ChildCommand } from '../instances/child-command.ts';
@@ -77,7 +77,7 @@ export class LockedCommand implements Disposable {
   }
 
   #end(latestKillAtMs: number): Promise<void> {
-    const killAtMs = Math.min(latestKillAtMs, machineMs() + longestGraceMs);
+    const killAtMs = Math.min(latestKillAtMs, machineMs() + maxGraceMs);
     const ended = this.#tree.end(killAtMs, false, (pids) =>
       this.#report(`cannot end these processes of the command, and waits for them: ${pids.join(', ')}`),
     );

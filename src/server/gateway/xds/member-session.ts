@@ -6,13 +6,13 @@ import { trusting } from '../../../base/trust.ts';
  * A member counts as frozen after this many pings without a response. Pings are counted instead of time, so that a
  * pause of the gateway itself does not end the connection.
  */
-const mostSilentPings = 4;
+const maxSilentPings = 4;
 
 /**
  * A connection carries at most this many streams in its whole life. That is below the member's limits for open and for
  * cancelled streams, so that no client can make the member close the connection that it shares with others.
  */
-const mostStreams = 2_000;
+const maxStreams = 2_000;
 
 /** One HTTP/2 connection from the gateway to a member. The connection closes itself if the member stops responding. */
 export class MemberSession {
@@ -54,7 +54,7 @@ export class MemberSession {
   request(headers: OutgoingHttpHeaders): ClientHttp2Stream {
     const stream = this.#session.request(headers);
     this.#openStreams++;
-    if (++this.#streams >= mostStreams) this.#isRetired = true;
+    if (++this.#streams >= maxStreams) this.#isRetired = true;
     stream.once('close', () => {
       // The connection is not closed earlier, because Node.js sends no pings on a connection that is closing.
       if (--this.#openStreams === 0 && this.#isRetired) this.close();
@@ -72,7 +72,7 @@ export class MemberSession {
   }
 
   #ping(): void {
-    if (this.#silentPings++ >= mostSilentPings) this.#session.destroy(new Error('the member does not respond'));
+    if (this.#silentPings++ >= maxSilentPings) this.#session.destroy(new Error('the member does not respond'));
     if (this.isLost) return;
     this.#session.ping((error) => {
       if (!error) this.receivedData();

@@ -14,7 +14,7 @@ import './serving-chart.css';
 const maxChanges = 200;
 
 /** The chart covers the shortest of these times that has all known steps, or else the longest. */
-const longestSeconds = 3_600;
+const maxSeconds = 3_600;
 const shorterSeconds = [120, 300, 900];
 
 interface ServingChartProps {
@@ -29,7 +29,7 @@ export function ServingChart({ name, instances, verdict }: ServingChartProps) {
   const known = useMemo(() => (history ? servingSteps(instances, history) : []), [instances, history]);
   const clockMs = (isLost.value ? shownAtMs.value : nowMs.value) + clockOffsetMs.value;
   const endMs = Math.max(clockMs, known.at(-1)?.atMs ?? 0);
-  const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? longestSeconds;
+  const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? maxSeconds;
   const steps = stepsFrom(endMs - seconds * 1_000, workingSteps(known, verdict));
   const latest = steps.at(-1);
   const word = latest?.hasFailingCalls ? 'Working' : 'Serving';

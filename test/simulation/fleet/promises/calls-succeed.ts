@@ -6,9 +6,9 @@ import { deaths, type Truth } from '../truth.ts';
 import { mostErrors } from './errors-bounded.ts';
 
 /** docs/calls.md states these limits. */
-const mostAttempts = 3;
-const mostAttemptsWithUnseen = 10;
-const mostFailedRetries = 10;
+const maxAttempts = 3;
+const maxAttemptsWithUnseen = 10;
+const maxFailedRetries = 10;
 const retriesPerSuccess = 0.1;
 
 interface Attempt {
@@ -55,7 +55,7 @@ export class CallsSucceed {
   readonly #everAnswered500 = new Set<string>();
   /** The errors in a row at the only instance that fails. */
   #errors: { readonly address: string; readonly sinceMs: number; count: number } | undefined;
-  #retriesLeft = mostFailedRetries;
+  #retriesLeft = maxFailedRetries;
 
   constructor(truth: Truth, story: Story, caller: JudgedCaller) {
     this.#truth = truth;
@@ -90,7 +90,7 @@ export class CallsSucceed {
     const [result, previous] = [resultOf(attempt), call.attempts.at(-1)];
     call.attempts.push(attempt);
     this.#latest.set(address, result);
-    if (result === 'worked') this.#retriesLeft = Math.min(mostFailedRetries, this.#retriesLeft + retriesPerSuccess);
+    if (result === 'worked') this.#retriesLeft = Math.min(maxFailedRetries, this.#retriesLeft + retriesPerSuccess);
     else this.#everFailed.add(address);
     if (result === 'error') this.#everAnswered500.add(address);
     if (result === 'failed' && previous && resultOf(previous) === 'failed')
@@ -115,9 +115,9 @@ export class CallsSucceed {
     const message = `${told}, although ${working[0]} answers`;
     const last = results.at(-1);
     const isAtLimit = (counted: readonly Attempt[]) =>
-      new Set(counted.map(({ address }) => address)).size >= mostAttempts;
+      new Set(counted.map(({ address }) => address)).size >= maxAttempts;
     const hasOnlyPaused = isAtLimit(attempts) && working.every((address) => this.#mayBePaused(address));
-    const hasNoAttempt = hasOnlyPaused || attempts.length >= mostAttemptsWithUnseen;
+    const hasNoAttempt = hasOnlyPaused || attempts.length >= maxAttemptsWithUnseen;
     if (results.includes('unseen')) this.#story.expect('6-unseen-lost', last !== 'unseen' || hasNoAttempt, message);
     if (method === 'POST') return;
 

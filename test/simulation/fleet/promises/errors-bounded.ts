@@ -3,7 +3,7 @@
 /** docs/calls.md states these limits. */
 const errorsBeforePause = 3;
 const firstPauseMs = 1_000;
-const longestPauseMs = 30_000;
+const maxPauseMs = 30_000;
 
 /**
  * Returns how many calls of one caller such an instance may get in this time after its first error. Those are the errors
@@ -13,7 +13,7 @@ export function mostErrors(withinMs: number, callsAtOnce: number): number {
   let count = errorsBeforePause + callsAtOnce - 1;
   for (let pauseMs = firstPauseMs, atMs = pauseMs; atMs <= withinMs; atMs += pauseMs) {
     count++;
-    pauseMs = Math.min(longestPauseMs, 2 * pauseMs);
+    pauseMs = Math.min(maxPauseMs, 2 * pauseMs);
   }
   return count;
 }

@@ -32,7 +32,7 @@ _QUIET_AFTER_REFUSAL_SECONDS = 300.0
 _CARRY_SECONDS = 60.0
 
 #: Failures that are further apart are not in a row.
-_LONGEST_GAP_SECONDS = 300.0
+_MAX_GAP_SECONDS = 300.0
 
 #: What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure.
 _OLDER_KINDS = {"certificate": "connection", "reset": "connection", "500": None}
@@ -59,7 +59,7 @@ class _Tally:
         self._failures_in_a_row = self.carried = 0
 
     def failed(self, failure: str, now: float) -> None:
-        if now - self._failed_at > _LONGEST_GAP_SECONDS:
+        if now - self._failed_at > _MAX_GAP_SECONDS:
             self._failures_in_a_row = self.carried = 0
         self._calls += 1
         self._failures += 1
@@ -74,14 +74,14 @@ class _Tally:
         record, breaker = self._target.record, self._target.breaker
         if self._failures:
             idle = self._failed_at - self._reported_at - _EVERY_SECONDS if self.carried else 0
-            self._repeats_until = self._failed_at + min(2 * idle, _LONGEST_GAP_SECONDS)
+            self._repeats_until = self._failed_at + min(2 * idle, _MAX_GAP_SECONDS)
             self._reported_at = self._failed_at
         is_listed = balancer.lists(self._target)
         is_avoided = breaker.is_tripped and (now - self._failed_at < _CARRY_SECONDS or breaker.in_flight > 0)
         carried = self.carried if is_listed and (is_avoided or self._failures or self.repeats(now)) else 0
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
         counts.update(calls=self._calls + carried, failures=self._failures + carried)
-        self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _LONGEST_GAP_SECONDS else 0
+        self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _MAX_GAP_SECONDS else 0
         self._calls = self._failures = 0
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 

@@ -25,7 +25,7 @@ _logger = logging.getLogger("chora_manifest_client")
 #: Proxies commonly end a request that is silent for longer than 15 s.
 _POLL_SECONDS = 10
 
-_LONGEST_PAUSE_SECONDS = 2.0
+_MAX_PAUSE_SECONDS = 2.0
 
 _RETURNS = ("state", "ttl")
 
@@ -224,7 +224,7 @@ class Claim:
         self._failures += 1
         level = logging.WARNING if self._failures == 1 else logging.DEBUG
         _logger.log(level, "a request for the lock %r failed, and is repeated: %s", self._name, error)
-        seconds = min(_LONGEST_PAUSE_SECONDS, RETRY_SECONDS * 2.0 ** min(10, self._failures - 1))
+        seconds = min(_MAX_PAUSE_SECONDS, RETRY_SECONDS * 2.0 ** min(10, self._failures - 1))
         return seconds * (0.5 + self._calls.environment.random() / 2)
 
     def _poll(self, path: str, state: str) -> None:
@@ -235,7 +235,7 @@ class Claim:
             try:
                 record = self._record_at(request)
             except Exception:
-                self._stopped.wait(_LONGEST_PAUSE_SECONDS / 4)  # The renewals report the failure.
+                self._stopped.wait(_MAX_PAUSE_SECONDS / 4)  # The renewals report the failure.
                 continue
             if record is not None and record["state"] == state:
                 # A member that is shutting down responds at once.

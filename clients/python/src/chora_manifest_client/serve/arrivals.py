@@ -10,7 +10,7 @@ from ..exit_handlers import PROPAGATION_SECONDS
 
 #: A server that had a request within this time before its deregistration, or since, waits for a pause of this length.
 _BUSY_SECONDS = 1.0
-_LONGEST_SECONDS = 5.0
+_MAX_SECONDS = 5.0
 
 
 class Arrivals:
@@ -28,7 +28,7 @@ class Arrivals:
         """``catch_up`` waits, at most for the given seconds, until a busy server has noticed the requests that wait."""
         self.is_stopping = True
         began = time.monotonic()
-        limit = began + min(_LONGEST_SECONDS, grace / 3)
+        limit = began + min(_MAX_SECONDS, grace / 3)
 
         def remaining() -> float:
             quiet = _BUSY_SECONDS if self._last > began - _BUSY_SECONDS else PROPAGATION_SECONDS

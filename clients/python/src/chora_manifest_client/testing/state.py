@@ -64,7 +64,7 @@ _TTL_RESULTS = {"up": ("passing", ""), "unhealthy": ("critical", "TTL expired"),
 PROGRESS_SECONDS = 15.0
 
 #: After a longer outage, the status of all instances is unknown.
-_LONGEST_KNOWN_OUTAGE_SECONDS = 60.0
+_MAX_KNOWN_OUTAGE_SECONDS = 60.0
 
 
 class Rejection(Exception):
@@ -414,7 +414,7 @@ class State:
                 self._elections.postpone(now - began)
                 self.is_available = True
                 self.journal.add("no_leader", time_text(now), self.revision, since=time_text(began))
-                if now - began > _LONGEST_KNOWN_OUTAGE_SECONDS:
+                if now - began > _MAX_KNOWN_OUTAGE_SECONDS:
                     self.restart()
 
     def restart(self) -> None:
