@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { copyOf } from '../base/text/own-copy.ts';
 import type { Failure } from '../model/verdict.ts';
+import type { InstanceObservation } from './observations.ts';
 import type { Series } from './relapses.ts';
-import type { Sighting } from './sightings.ts';
 
 /** All rosters together keep this much of the instances that are no longer listed. */
 export const maxDepartedBytes = 32 * 1024 ** 2;
@@ -15,8 +15,8 @@ export const maxDepartedBytes = 32 * 1024 ** 2;
 /** The estimated heap of a roster with its empty maps, and with its entries in the table of all rosters. */
 export const bytesPerRoster = 1_200;
 
-/** The estimated heap of a sighting without its texts, but with its vacancy and its entries in the indexes. */
-const bytesPerSighting = 680;
+/** The estimated heap of an observation without its texts, but with its vacancy and its entries in the indexes. */
+const bytesPerObservation = 680;
 const bytesPerSeries = 300;
 const bytesPerFailure = 100;
 
@@ -32,7 +32,7 @@ export function shortSite(site: string | undefined): string | undefined {
 }
 
 /** Cuts the texts that come from metadata or addresses, and copies them, because a substring keeps its source in memory. */
-export function withShortTexts(seen: Sighting): Sighting {
+export function withShortTexts(seen: InstanceObservation): InstanceObservation {
   const { label, site, host, failure } = seen;
   return {
     ...seen,
@@ -57,9 +57,9 @@ function shortText<Text extends string | undefined>(text: Text): Text {
   return (text && copyOf(text.slice(0, maxTextCharacters))) as Text;
 }
 
-export function bytesOfSighting({ id, version, label, site, host, failure }: Sighting): number {
+export function bytesOfObservation({ id, version, label, site, host, failure }: InstanceObservation): number {
   const texts = bytesOfText(label) + bytesOfText(site) + bytesOfText(host);
-  return bytesPerSighting + id.length + version.length + texts + bytesOfFailure(failure);
+  return bytesPerObservation + id.length + version.length + texts + bytesOfFailure(failure);
 }
 
 export function bytesOfFailure(failure: Failure | undefined): number {

@@ -7,10 +7,10 @@
  */
 
 import type { VacancyKind } from '../model/verdict.ts';
+import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './relapses.ts';
 import { isGone, isLost, lapseMs, memoryMs, patienceMs, type Roster, type Vacancy } from './roster.ts';
-import type { Sighting } from './sightings.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
 export const maxExpectedPlaces = 1_000;
@@ -27,13 +27,13 @@ export type Input = { readonly atMs: number } & (
       readonly isAlive: boolean;
     } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
-  | { readonly type: 'absence'; readonly seen: Sighting; readonly hasServed: boolean }
+  | { readonly type: 'absence'; readonly seen: InstanceObservation; readonly hasServed: boolean }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
-  | { readonly type: 'eviction'; readonly seen: Sighting }
+  | { readonly type: 'eviction'; readonly seen: InstanceObservation }
   /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
-  | { readonly type: 'renewal'; readonly version: string; readonly ended: Sighting | undefined }
+  | { readonly type: 'renewal'; readonly version: string; readonly ended: InstanceObservation | undefined }
   /** The roster learns of a listed instance that does not serve, and whose past is unknown. */
-  | { readonly type: 'listed'; readonly seen: Sighting }
+  | { readonly type: 'listed'; readonly seen: InstanceObservation }
   | { readonly type: 'boot'; readonly hosts: readonly string[] }
   | { readonly type: 'expect'; readonly count: number; readonly revision: number }
   | { readonly type: 'time' }
@@ -81,7 +81,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
   return undefined;
 }
 
-const isFailure = (seen: Sighting): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
+const isFailure = (seen: InstanceObservation): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
 
 /** Rule 5: the instance closes a vacancy. Otherwise it is surplus by rule 1, unless the service has just begun. */
 function arrive(
@@ -116,7 +116,7 @@ function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy
 }
 
 /** Rule 2: the instance uses up a surplus, or else opens a vacancy. */
-function leave(roster: Roster, seen: Sighting): void {
+function leave(roster: Roster, seen: InstanceObservation): void {
   roster.serving--;
   roster.isLongRunning ||= seen.atMs >= roster.servingSinceMs + lapseMs; // Rule 8.
   if (isFailure(seen) || (seen.wasBrief && !seen.drain)) relapse(roster, seen); // Rule 7.
@@ -126,23 +126,25 @@ function leave(roster: Roster, seen: Sighting): void {
 }
 
 /** Rule 8 keeps the last minimum. An instance that leaves after a retirement (rule 9) does not bring it back. */
-function keepAsLast(roster: Roster, seen: Sighting): void {
+function keepAsLast(roster: Roster, seen: InstanceObservation): void {
   const isRetired = roster.usual + roster.starters.size === 0 && !roster.last?.minUp;
   roster.last = isRetired ? { ...seen, minUp: undefined } : seen;
 }
 
-function relapse(roster: Roster, seen: Sighting): void {
+function relapse(roster: Roster, seen: InstanceObservation): void {
   roster.relapses = withFailure(roster.relapses, seen);
 }
 
 /** Rules 2 to 4: notes what has become of an instance that did not serve before either. */
-function follow(roster: Roster, sighting: Sighting): void {
-  const { id, fate } = sighting;
+function follow(roster: Roster, observation: InstanceObservation): void {
+  const { id, fate } = observation;
   // A process that returns from a safe restart with a new id is ready, but still drained.
-  const vacancy = fate === 'drained' ? roster.vacancies.own(sighting) : roster.vacancies.get(id);
+  const vacancy = fate === 'drained' ? roster.vacancies.own(observation) : roster.vacancies.get(id);
   const before = (vacancy ?? roster.starters.get(id) ?? roster.notes.get(id))?.of;
-  const isStillStarting = before?.fate === 'starting' && !isGone(sighting) && fate !== 'drained';
-  const seen: Sighting = isStillStarting ? { ...sighting, fate: 'starting', atMs: before.atMs } : sighting;
+  const isStillStarting = before?.fate === 'starting' && !isGone(observation) && fate !== 'drained';
+  const seen: InstanceObservation = isStillStarting
+    ? { ...observation, fate: 'starting', atMs: before.atMs }
+    : observation;
   if (!isStillStarting) roster.starters.delete(id);
   if (before?.fate === 'starting' && fate === 'crashed' && isFailure(seen)) relapse(roster, seen); // Rule 7.
   roster.notes.delete(id);
@@ -173,13 +175,13 @@ function evict(
 }
 
 /** A failed instance that is taken away leaves the newest vacancy, so its successor closes no other failure (rule 5). */
-function update(roster: Roster, vacancy: Vacancy, seen: Sighting): void {
+function update(roster: Roster, vacancy: Vacancy, seen: InstanceObservation): void {
   const after = vacancyAfter(vacancy, seen);
   if (vacancy.of.id !== seen.id || (vacancy.kind === 'failure' && after.kind === 'planned')) roster.close(vacancy);
   roster.open(after);
 }
 
-function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
+function vacancyAfter(before: Vacancy | undefined, of: InstanceObservation): Vacancy {
   const kind = kindAfter(before?.kind, of);
   // Rule 4: an instance gets no further time by becoming ready during its drain, and failing again.
   const stoppedMs = of.drain && (before?.stoppedMs ?? (kind === 'awaited' ? of.atMs : undefined));
@@ -189,7 +191,7 @@ function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
 }
 
 /** Rule 3 tells a planned vacancy from a failure. A status that is unknown changes nothing. */
-function kindAfter(before: VacancyKind | undefined, seen: Sighting): VacancyKind {
+function kindAfter(before: VacancyKind | undefined, seen: InstanceObservation): VacancyKind {
   const { fate, drain } = seen;
   if (fate === 'unknown') return before ?? 'planned';
   if (fate === 'drained' || (isGone(seen) && drain === 'other') || (fate === 'stopped' && !drain)) return 'planned';
@@ -198,7 +200,7 @@ function kindAfter(before: VacancyKind | undefined, seen: Sighting): VacancyKind
 }
 
 /** Rule 4: a start beside a place that was left without a failure makes that place awaited. Either can come first. */
-function claim(roster: Roster, seen: Sighting, hasTwin: HasTwin): void {
+function claim(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin): void {
   const { starters, unclaimed } = roster;
   if (unclaimed.size === 0) return;
   const of = (unclaimed.get(seen.id) ? (starters.own(seen) ?? starters.newest()) : starters.get(seen.id))?.of;

@@ -1,6 +1,6 @@
 /** Follows the series of successive failures in one roster. Instances that fail side by side each have their own series. */
 
-import type { Sighting } from './sightings.ts';
+import type { InstanceObservation } from './observations.ts';
 
 /** This many successive failures within `flappingMs` are a crash loop. */
 const flappingFailures = 3;
@@ -9,11 +9,11 @@ export const flappingMs = 900_000;
 /** A mass failure begins no more series than this. */
 const maxSeries = 32;
 
-export interface Series extends Pick<Sighting, 'environment' | 'version' | 'lastSignMs'> {
+export interface Series extends Pick<InstanceObservation, 'environment' | 'version' | 'lastSignMs'> {
   /** When the first failure of the series happened, however long ago that was. */
   readonly sinceMs: number;
   /** The latest failures within `flappingMs`, with the oldest first. */
-  readonly failures: readonly Pick<Sighting, 'id' | 'atMs'>[];
+  readonly failures: readonly Pick<InstanceObservation, 'id' | 'atMs'>[];
 }
 
 export function isFlapping({ failures }: Series): boolean {
@@ -21,7 +21,7 @@ export function isFlapping({ failures }: Series): boolean {
 }
 
 /** A failure continues the series of its own id, or else the latest one that had ended before its instance registered. */
-export function withFailure(all: readonly Series[], seen: Sighting): readonly Series[] {
+export function withFailure(all: readonly Series[], seen: InstanceObservation): readonly Series[] {
   const { id, atMs, environment, version, lastSignMs, registeredAtMs } = seen;
   const before =
     all.find(({ failures }) => failures.at(-1)?.id === id) ?? all.findLast((each) => each.lastSignMs <= registeredAtMs);

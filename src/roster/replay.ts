@@ -2,9 +2,9 @@ import type { ReportGuard } from '../base/report-guard.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Outline } from '../model/outline.ts';
+import { isRemoval } from './observations.ts';
 import type { Vacancy } from './roster.ts';
 import { type ListedOf, Rosters } from './rosters.ts';
-import { isRemoval } from './sightings.ts';
 
 /** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
 export class Replay {

@@ -7,10 +7,10 @@ import { linesOf } from './stored-rosters.ts';
 
 type ByService = ReadonlyMap<string, readonly Roster[]>;
 
-/** This many rosters and sightings usually take 100 KB. */
+/** This many rosters and observations usually take 100 KB. */
 const itemsPerPart = 250;
 
-/** A service with more sightings is omitted, because encoding them would block the member. */
+/** A service with more observations is omitted, because encoding them would block the member. */
 const maxItemsOfService = 1_000;
 const maxBytesOfPart = 512 * 1024;
 

@@ -14,10 +14,10 @@
 import { hashOfText, mix } from '../base/hashes.ts';
 import type { Environment } from '../model/records.ts';
 import type { Failure, VacancyKind } from '../model/verdict.ts';
-import { bytesOfFailure, bytesOfSeries, bytesOfSighting, bytesPerRoster } from './footprint.ts';
+import { bytesOfFailure, bytesOfObservation, bytesOfSeries, bytesPerRoster } from './footprint.ts';
+import type { InstanceObservation } from './observations.ts';
 import { type Measures, Places } from './places.ts';
 import type { Series } from './relapses.ts';
-import type { Sighting } from './sightings.ts';
 
 /** An additional instance counts after this time. A start, a restart and a reboot get the same time, as in Kubernetes. */
 export const patienceMs = 600_000;
@@ -27,7 +27,7 @@ export const lapseMs = 3_600_000;
 export const memoryMs = 7 * 24 * lapseMs;
 
 export interface Entry {
-  readonly of: Sighting;
+  readonly of: InstanceObservation;
 }
 
 /** A place in which nothing serves. `of` is the instance that has left the place, or that starts in it. */
@@ -43,9 +43,9 @@ export interface Vacancy extends Entry {
   readonly isAdded?: true | undefined;
 }
 
-/** The quotas cover a listed instance, so only the sightings of departed instances count for the memory. */
+/** The quotas cover a listed instance, so only the observations of departed instances count for the memory. */
 const measures: Measures<Entry & Partial<Vacancy>> = {
-  bytesOf: ({ of, failure }) => (isGone(of) ? bytesOfSighting(of) + bytesOfFailure(failure) : 0),
+  bytesOf: ({ of, failure }) => (isGone(of) ? bytesOfObservation(of) + bytesOfFailure(failure) : 0),
   digestOf: ({ of, kind = '', sinceMs = 0 }) => mix(mix(mix(hashOfText(kind), of.revision), of.atMs), sinceMs),
 };
 
@@ -70,8 +70,8 @@ export class Roster {
   #relapses: readonly Series[] = [];
   #relapseBytes = 0;
   #relapseDigest = 0;
-  /** While nothing serves, this is the latest sighting. Its minimum outlives the last instance. */
-  last: Sighting | undefined;
+  /** While nothing serves, this is the latest observation. Its minimum outlives the last instance. */
+  last: InstanceObservation | undefined;
   /** The number of vacancies whose instances are no longer listed. */
   departed = 0;
   /** Time changes nothing in this roster before this moment. */
@@ -112,7 +112,7 @@ export class Roster {
   /** The estimated heap of what this roster keeps of instances that are no longer listed. */
   get departedBytes(): number {
     const bytes =
-      this.vacancies.bytes + this.notes.bytes + this.#relapseBytes + (this.last ? bytesOfSighting(this.last) : 0);
+      this.vacancies.bytes + this.notes.bytes + this.#relapseBytes + (this.last ? bytesOfObservation(this.last) : 0);
     return bytes && bytes + bytesPerRoster;
   }
 
@@ -142,11 +142,11 @@ export class Roster {
 }
 
 /** Returns whether the catalog does not list the instance. */
-export function isGone(seen: Pick<Sighting, 'fate'> | undefined): boolean {
+export function isGone(seen: Pick<InstanceObservation, 'fate'> | undefined): boolean {
   return seen !== undefined && (seen.fate === 'stopped' || seen.fate === 'expected' || isLost(seen));
 }
 
-export function isLost({ fate }: Pick<Sighting, 'fate'>): boolean {
+export function isLost({ fate }: Pick<InstanceObservation, 'fate'>): boolean {
   return fate === 'crashed' || fate === 'expired';
 }
 

@@ -9,12 +9,12 @@ import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import { maxDepartedBytes, shortSite } from './footprint.ts';
 import { forgettingOldest } from './forgetting.ts';
 import { type HasTwin, type Input, next } from './next.ts';
+import { bootedHostsOf, isEviction, isRemoval, observationOf, observationOfListed } from './observations.ts';
 import { isFlapping } from './relapses.ts';
 import { isGone, type Roster, type Vacancy } from './roster.ts';
 import { countParts, encodePart, isInPart } from './roster-parts.ts';
 import { RosterTable } from './roster-table.ts';
 import { ServingSites } from './serving-sites.ts';
-import { bootedHostsOf, isEviction, isRemoval, sightingOf, sightingOfListed } from './sightings.ts';
 import { addLine, parseRosterLine, type RosterLine, sortUnclaimed } from './stored-rosters.ts';
 
 /** Returns the local instances of a service, as they are directly after the latest event. */
@@ -105,16 +105,16 @@ export class Rosters {
     if (previous && !staysInRoster) {
       // The minimum moves with its instance.
       const seen = {
-        ...sightingOf({ ...fieldsOf(event), type: 'deregistered', instance: previous, reason: undefined }),
+        ...observationOf({ ...fieldsOf(event), type: 'deregistered', instance: previous, reason: undefined }),
         minUp: undefined,
       };
       this.#tell(this.#rosterOf(previous), { type: 'absence', atMs, seen, hasServed });
       return this.take({ ...fieldsOf(event), previous: null });
     }
     const roster = this.#rosterOf(instance);
-    if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: sightingOf(event) });
+    if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: observationOf(event) });
     if (serves && previous) return this.#renew(roster, event, previous);
-    return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
+    return this.#tell(roster, { type: 'absence', atMs, seen: observationOf(event), hasServed });
   }
 
   #arrive(event: EventOutline): Vacancy | undefined {
@@ -135,7 +135,7 @@ export class Rosters {
       return void this.#tell(roster, { type: 'renewal', atMs: event.atMs, version, ended: undefined });
     // Only a new process has a reason to register the same version again, unless the registry has just restarted.
     if (event.instance.leaseId === previous.leaseId || permanent || source || previous.presumed) return;
-    const ended = sightingOf({ ...fieldsOf(event), type: 'deregistered', instance: previous });
+    const ended = observationOf({ ...fieldsOf(event), type: 'deregistered', instance: previous });
     this.#tell(roster, { type: 'renewal', atMs: event.atMs, version, ended });
   }
 
@@ -209,7 +209,7 @@ export class Rosters {
         roster.servingSinceMs = instance.registeredAtMs;
       this.#table.changed(roster);
     } else {
-      const seen = sightingOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs);
+      const seen = observationOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs);
       this.#tell(roster, { type: 'listed', atMs: nowMs, seen });
     }
   }

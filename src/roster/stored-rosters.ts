@@ -4,9 +4,9 @@ import { environments } from '../model/environment-names.ts';
 import type { Environment } from '../model/records.ts';
 import { fates, vacancyKinds } from '../model/verdict.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';
+import type { InstanceObservation } from './observations.ts';
 import type { Series } from './relapses.ts';
 import type { Entry, Roster, Vacancy } from './roster.ts';
-import type { Sighting } from './sightings.ts';
 
 /** A large roster takes several lines, so that no line takes long to write or to read. */
 const itemsPerLine = 128;
@@ -18,7 +18,7 @@ export interface StoredRoster {
   readonly serving: number;
   readonly servingSinceMs: number;
   readonly isLongRunning?: true | undefined;
-  readonly last?: Sighting | undefined;
+  readonly last?: InstanceObservation | undefined;
   readonly surplus?: readonly number[] | undefined;
   readonly relapses?: readonly Series[] | undefined;
   readonly vacancies?: readonly Vacancy[] | undefined;
@@ -94,7 +94,7 @@ export function parseRosterLine(text: string): RosterLine {
     check(relapses.every(isSeries), 'series of failures');
     return {
       ...line,
-      last: last && checkedSighting(last),
+      last: last && checkedObservation(last),
       vacancies: line.vacancies?.map(checkedVacancy),
       starters: line.starters?.map(checkedEntry),
       notes: line.notes?.map(checkedEntry),
@@ -115,18 +115,18 @@ function isSeries({ version, sinceMs, failures }: Series): boolean {
   return isText(version) && isCount(sinceMs) && failures.every(({ id, atMs }) => isText(id) && isCount(atMs));
 }
 
-function checkedSighting(seen: Sighting): Sighting {
+function checkedObservation(seen: InstanceObservation): InstanceObservation {
   const { id, version, fate, atMs, revision } = seen;
   check(isText(id) && isText(version) && fate in fates && isCount(atMs) && isCount(revision), 'instance');
   return withShortTexts(seen);
 }
 
 function checkedEntry({ of }: Entry): Entry {
-  return { of: checkedSighting(of) };
+  return { of: checkedObservation(of) };
 }
 
 function checkedVacancy(vacancy: Vacancy): Vacancy {
   const { of, kind, sinceMs, failure } = vacancy;
   check(vacancyKinds.includes(kind) && isCount(sinceMs), 'vacancy');
-  return { ...vacancy, of: checkedSighting(of), failure: failure && shortFailure(failure) };
+  return { ...vacancy, of: checkedObservation(of), failure: failure && shortFailure(failure) };
 }

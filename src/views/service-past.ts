@@ -10,14 +10,14 @@ import { isInEnvironment } from '../model/selector/selector.ts';
 import { isServing } from '../model/traffic.ts';
 import { outlineOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
-import { isRemoval, type Sighting } from '../roster/sightings.ts';
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;
 
 /** Returns the crash or the expiry of an instance with its whole record, if the history still has that event in memory. */
-export function removalOf(seen: Sighting, history: LocalEvents): RegistryEvent | null {
+export function removalOf(seen: InstanceObservation, history: LocalEvents): RegistryEvent | null {
   const isKnown = seen.revision > history.startRevision && seen.revision <= history.lastRevision;
   return isLost(seen) && isKnown ? history.localAt(seen.revision) : null;
 }

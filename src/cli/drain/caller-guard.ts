@@ -7,7 +7,7 @@ import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import type { ServiceReport } from './service-report.ts';
-import type { Sighting, TargetContext } from './target.ts';
+import type { TargetContext, TargetReading } from './target.ts';
 
 /** An alarm needs two successive reports, which arrive within this time after an instance has got traffic. */
 const firstAlarmMs = currentMs;
@@ -17,7 +17,7 @@ const lookSeconds = 5;
 
 /** Counts the instances that would remain, as if those in `ignored` were not listed. */
 export function countWithout(
-  { record, instances, ids }: Sighting,
+  { record, instances, ids }: TargetReading,
   ignored: readonly string[],
   requested: number | undefined,
 ): Shortfall {
@@ -35,7 +35,7 @@ function namesOf([first, ...others]: readonly InstanceRecord[]): string {
 }
 
 /** Returns a sentence on the other instances with an alarm, or an empty text without any. */
-export function alarmText({ instances, ids }: Sighting, { failing, unnamedFailing }: ServiceReport): string {
+export function alarmText({ instances, ids }: TargetReading, { failing, unnamedFailing }: ServiceReport): string {
   const others = instances.filter(({ id }) => failing.includes(id) && !ids.includes(id));
   return others.length + unnamedFailing > 0 ? `Callers report that calls to ${namesOf(others)} fail.` : '';
 }
@@ -50,7 +50,7 @@ export class CallerGuard {
   }
 
   /** Counts the instances that would remain, without those that fail their callers. */
-  count(seen: Sighting, report: ServiceReport, alsoIgnored: readonly string[] = []): Shortfall {
+  count(seen: TargetReading, report: ServiceReport, alsoIgnored: readonly string[] = []): Shortfall {
     const count = countWithout(seen, [...report.failing, ...alsoIgnored], this.#context.request.min_up);
     const counting_total = Math.max(0, count.counting_total - report.unnamedFailing);
     return { ...count, counting: count.counting.slice(0, counting_total), counting_total, retry_in: lookSeconds };
@@ -60,7 +60,7 @@ export class CallerGuard {
    * @param isRepair whether the run was started because its own instance fails its callers
    * @throws HeldBack if the run must not stop an instance that is in use
    */
-  async guard(seen: Sighting, report: ServiceReport, isRepair: boolean): Promise<void> {
+  async guard(seen: TargetReading, report: ServiceReport, isRepair: boolean): Promise<void> {
     if (!report.hasCallers) return;
     const returns = await report.returns();
     // A rollback must reach each instance that a bad release has reached.

@@ -23,8 +23,8 @@ import {
   isTemporary,
   type Renewal,
   type RestartTarget,
-  type Sighting,
   type TargetContext,
+  type TargetReading,
   wouldBeRefused,
 } from './target.ts';
 
@@ -109,7 +109,7 @@ export class InstanceTarget implements RestartTarget {
     const { instances, own } = found;
     this.#refuseIfMoved(found);
     if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, instances, request);
-    const seen = this.#sightingOf(found);
+    const seen = this.#readingOf(found);
     if (seen) {
       await this.#purpose.note(seen);
       await this.#purpose.guardTurn(seen);
@@ -141,7 +141,7 @@ export class InstanceTarget implements RestartTarget {
     this.#state = { phase: 'waiting', claim };
   }
 
-  #sightingOf({ instances, own, removal }: Found): Sighting | undefined {
+  #readingOf({ instances, own, removal }: Found): TargetReading | undefined {
     const record = this.#latest;
     return record && { record, instances, removal: own ? undefined : removal, ids: [record.id] };
   }
@@ -229,7 +229,7 @@ export class InstanceTarget implements RestartTarget {
 
   async confirmTurn(): Promise<void> {
     const { request } = this.#restart;
-    const seen = this.#sightingOf(await this.#process.find());
+    const seen = this.#readingOf(await this.#process.find());
     if (seen) await this.#purpose.guardCommand(seen);
     if (tookOutOfUse(this.#state.claim) || request.force) return;
     // If all instances have expired, the registry no longer knows their minimum.

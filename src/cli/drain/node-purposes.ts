@@ -1,7 +1,7 @@
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { Purpose } from './purpose.ts';
-import type { Sighting, TargetContext } from './target.ts';
+import type { TargetContext, TargetReading } from './target.ts';
 
 /** The restart of a node can be the repair of one instance, and planned work for another. Each of them can hold it back. */
 export class NodePurposes {
@@ -15,18 +15,18 @@ export class NodePurposes {
 
   /** @throws as `Purpose.guardTurn` */
   async guardTurn(records: readonly InstanceRecord[]): Promise<void> {
-    const sightings = await this.#sightingsOf(records);
-    await Promise.all(sightings.map(([purpose, seen]) => purpose.note(seen)));
-    for (const [purpose, seen] of sightings) await purpose.guardTurn(seen);
+    const readings = await this.#readingsOf(records);
+    await Promise.all(readings.map(([purpose, seen]) => purpose.note(seen)));
+    for (const [purpose, seen] of readings) await purpose.guardTurn(seen);
   }
 
   /** @throws as `Purpose.guardCommand` */
   async guardCommand(records: readonly InstanceRecord[]): Promise<void> {
-    for (const [purpose, seen] of await this.#sightingsOf(records)) await purpose.guardCommand(seen);
+    for (const [purpose, seen] of await this.#readingsOf(records)) await purpose.guardCommand(seen);
   }
 
   /** @param records the listed instances that name the node */
-  async #sightingsOf(records: readonly InstanceRecord[]): Promise<(readonly [Purpose, Sighting])[]> {
+  async #readingsOf(records: readonly InstanceRecord[]): Promise<(readonly [Purpose, TargetReading])[]> {
     const { client, stopped: signal } = this.#context;
     for (const record of records) {
       if (isNodeInstance(record) || record.checks?.[0]?.id !== agentCheckId) continue;
@@ -34,14 +34,14 @@ export class NodePurposes {
       this.#known.set(key, { record, purpose: this.#known.get(key)?.purpose ?? new Purpose(this.#context) });
     }
     const known = [...this.#known.values()];
-    const sightings: (readonly [Purpose, Sighting])[] = [];
+    const readings: (readonly [Purpose, TargetReading])[] = [];
     for (const name of new Set(known.map(({ record }) => record.name))) {
       const instances = await client.getInstances(name, {}, { signal });
       const own = known.filter(({ record }) => record.name === name);
       const ids = own.map(({ record }) => record.id);
       for (const { record, purpose } of own)
-        sightings.push([purpose, { record: instances.find(({ id }) => id === record.id) ?? record, instances, ids }]);
+        readings.push([purpose, { record: instances.find(({ id }) => id === record.id) ?? record, instances, ids }]);
     }
-    return sightings;
+    return readings;
   }
 }

@@ -14,14 +14,14 @@ import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
 import { ServiceReport } from './service-report.ts';
 import { isAtSiteOf, isInCrashLoop, removalsOf } from './succession.ts';
-import type { Sighting, TargetContext } from './target.ts';
+import type { TargetContext, TargetReading } from './target.ts';
 
 type State =
   | { readonly kind: 'undecided' }
   | { readonly kind: 'planned'; readonly wasInUse: boolean }
   | { readonly kind: 'repair'; readonly up?: { readonly leaseId: number; readonly sinceMs: number } };
 
-function seemsToWork({ record, instances }: Sighting): boolean {
+function seemsToWork({ record, instances }: TargetReading): boolean {
   return instances.some((each) => each.id === record.id && isGuarded({ ...each, draining: undefined }));
 }
 
@@ -41,7 +41,7 @@ export class Purpose {
   }
 
   /** Call this before each attempt to take the turn. The first call decides. */
-  async note(seen: Sighting): Promise<void> {
+  async note(seen: TargetReading): Promise<void> {
     const state = this.#state;
     if (state.kind === 'planned') return;
     const { record } = seen;
@@ -59,7 +59,7 @@ export class Purpose {
   }
 
   /** @throws HeldBack if the run must not ask for its turn, although the registry might give it */
-  async guardTurn(seen: Sighting): Promise<void> {
+  async guardTurn(seen: TargetReading): Promise<void> {
     const report = await this.#reportOn(seen);
     if (!report) return;
     const { record } = seen;
@@ -74,19 +74,19 @@ export class Purpose {
    * An instance that was out of use from the beginning keeps the turn that it has got, even if it fails once more.
    * @throws HeldBack if the command must not run after all
    */
-  async guardCommand(seen: Sighting): Promise<void> {
+  async guardCommand(seen: TargetReading): Promise<void> {
     const report = await this.#reportOn(seen);
     if (report) await this.#guard(seen, report, this.#state.kind === 'planned' && this.#state.wasInUse);
   }
 
   /** Returns `undefined` if no minimum applies to the run. */
-  async #reportOn(seen: Sighting): Promise<ServiceReport | undefined> {
+  async #reportOn(seen: TargetReading): Promise<ServiceReport | undefined> {
     const { force, min_up } = this.#context.request;
     if (force || countWithout(seen, [], min_up).min_up === 0) return undefined;
     return ServiceReport.about(seen.record, this.#context);
   }
 
-  async #guard(seen: Sighting, report: ServiceReport, isPlanned: boolean): Promise<void> {
+  async #guard(seen: TargetReading, report: ServiceReport, isPlanned: boolean): Promise<void> {
     // If the listed instances leave no room, the registry refuses the drain itself.
     if (this.#found.isInUse && hasRoom(countWithout(seen, [], this.#context.request.min_up)))
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
@@ -104,7 +104,7 @@ export class Purpose {
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */
-  async #guardRepair(seen: Sighting, report: ServiceReport): Promise<void> {
+  async #guardRepair(seen: TargetReading, report: ServiceReport): Promise<void> {
     const count = this.#callers.count(seen, report);
     const other = hasRoom(count) ? undefined : await report.leftDrained();
     if (other === undefined) return;
@@ -122,7 +122,7 @@ export class Purpose {
     return isYoung && isInCrashLoop(record, await removalsOf(client, record.name, stopped));
   }
 
-  async #answersInSilence({ record, removal, instances }: Sighting): Promise<string | null> {
+  async #answersInSilence({ record, removal, instances }: TargetReading): Promise<string | null> {
     const isSilent = removal ? isSilentAfter(removal) : isSilentAfter({ type: 'updated', record });
     // Behind a load balancer, a peer would give the answer.
     if (!isSilent || instances.some((each) => each.id !== record.id && isAtSiteOf(record, each) && isGuarded(each)))

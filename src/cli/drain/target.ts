@@ -31,7 +31,7 @@ export interface TargetContext {
 }
 
 /** What a run has read about one instance that it will stop. */
-export interface Sighting {
+export interface TargetReading {
   /** The latest known record. It is not among `instances` if it has been removed. */
   readonly record: InstanceRecord;
   readonly removal?: PastChange | undefined;

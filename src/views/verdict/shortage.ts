@@ -5,9 +5,9 @@ import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { namesOf } from '../../roster/failures.ts';
+import type { InstanceObservation } from '../../roster/observations.ts';
 import { isFlapping, type Series } from '../../roster/relapses.ts';
 import { type Entry, isAlarming, isGone, patienceMs, type Roster, type Vacancy } from '../../roster/roster.ts';
-import type { Sighting } from '../../roster/sightings.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -20,11 +20,11 @@ export interface Shortage {
   /** The ids of the unhealthy instances that leave no vacancy, and that are not starting. */
   readonly spare: readonly string[];
   /** The latest failure of a removed instance that has left no vacancy. */
-  readonly noted: Sighting | undefined;
+  readonly noted: InstanceObservation | undefined;
   /** The number of listed instances that still have time to become ready. */
   readonly starting: number;
   /** The newest instance that has never been ready. */
-  readonly newcomer: Sighting | undefined;
+  readonly newcomer: InstanceObservation | undefined;
   /** The failures of a crash loop. The list is empty unless the service is flapping. */
   readonly relapses: Series['failures'];
 }

@@ -13,7 +13,7 @@ import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { Row } from '../../registry/catalog/rows.ts';
-import { isTerminating } from '../../roster/sightings.ts';
+import { isTerminating } from '../../roster/observations.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 
 export interface Tally {

@@ -5,7 +5,7 @@ import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts
 import type { RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { isRemoval } from '../../roster/sightings.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';

@@ -11,7 +11,7 @@ import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import { isRemoval } from '../../roster/sightings.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';

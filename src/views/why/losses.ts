@@ -3,8 +3,8 @@ import { isProbed } from '../../model/checks/checks.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isServing, standingOf } from '../../model/traffic.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
+import { fateAfter, isRemoval } from '../../roster/observations.ts';
 import { patienceMs } from '../../roster/roster.ts';
-import { fateAfter, isRemoval } from '../../roster/sightings.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:

@@ -4,7 +4,7 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { type Cause, causes, type Explanation } from '../../model/causes/explanation.ts';
 import type { Verdict } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { isRemoval } from '../../roster/sightings.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import { gapClauseOf, isGap } from './causes.ts';
 import { factsOfRegistry, startMsOf } from './facts.ts';
 import type { Inquiry, Investigation } from './investigation.ts';

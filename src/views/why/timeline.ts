@@ -3,10 +3,10 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import { isFlapping } from '../../roster/relapses.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
-import { isRemoval } from '../../roster/sightings.ts';
 import {
   changesVersion,
   isFailureKind,

@@ -12,7 +12,7 @@ import { Churn } from './churn.ts';
 import { type Change, Log, type Part, toChange } from './log.ts';
 import { keepWithCommand, PythonObserver } from './programs.ts';
 import { type CallReport, type FollowReport, problemsOfFollowers, type ReadReport } from './python-reports.ts';
-import { Received, Sightings } from './received.ts';
+import { Observations, Received } from './received.ts';
 import { type Watcher, watchEvents, watchWithClient, watchWithCommand } from './watchers.ts';
 
 const patienceMs = 180_000;
@@ -47,7 +47,7 @@ export class Observers {
   readonly #cluster: ChaosCluster;
   readonly #violation: (text: string) => void;
   readonly #end = new AbortController();
-  readonly #sightings: Sightings;
+  readonly #observations: Observations;
   readonly #watchers: Watcher[] = [];
   readonly #clients: ManifestClient[] = [];
   readonly #kept: KeptRegistration[] = [];
@@ -70,7 +70,7 @@ export class Observers {
   constructor(cluster: ChaosCluster, violation: (text: string) => void) {
     this.#cluster = cluster;
     this.#violation = violation;
-    this.#sightings = new Sightings(violation);
+    this.#observations = new Observations(violation);
     setMaxListeners(0, this.#end.signal);
   }
 
@@ -83,7 +83,7 @@ export class Observers {
     this.#before = body.map((record: InstanceRecord) => toChange('registered', record.revision, record));
 
     for (let number = 0; number < watchers; number++) this.#watchers.push(this.#openWatch(number));
-    const command = new Received('chora-manifest watch', {}, this.#start, this.#sightings);
+    const command = new Received('chora-manifest watch', {}, this.#start, this.#observations);
     this.#watchers.push(watchWithCommand(urls, command, this.#start, this.#end.signal));
     for (const { received, done } of this.#watchers) {
       done.catch((error) => this.#violation(`${received.label} failed: ${String(error)}`));
@@ -123,13 +123,13 @@ export class Observers {
     // Each member must know the same history as the observers, or replace it by the state.
     for (const [i, url] of this.#cluster.processes.urls.entries()) {
       for (const from of [this.#start, null]) {
-        const received = new Received(`late watcher of node-${i + 1} from ${from}`, {}, from, this.#sightings);
+        const received = new Received(`late watcher of node-${i + 1} from ${from}`, {}, from, this.#observations);
         this.#watchers.push(watchEvents([url], received, { from, resumesBy: 'parameter' }, this.#end.signal));
       }
     }
     const log = await waitFor(
       () => {
-        const known = new Log(this.#start, last, this.#before, this.#sightings.changes);
+        const known = new Log(this.#start, last, this.#before, this.#observations.changes);
         const late = this.#watchers.find(({ received }) => !received.isComplete(known));
         if (late) throw new Error(`${late.received.label} is not complete`);
         return known;
@@ -195,14 +195,14 @@ export class Observers {
     if (number % 3 < 2) {
       const from = number % 5 === 0 ? null : this.#start;
       const resumesBy = number % 7 === 0 ? 'parameter' : 'header';
-      const received = new Received(label, part, from, this.#sightings);
+      const received = new Received(label, part, from, this.#observations);
       return watchEvents(urls, received, { from, resumesBy }, this.#end.signal);
     }
     const position = Math.floor(number / (3 * watchesPerClient));
     const addresses = rotated(all, position).map((member) => network.grpcAddress(member));
     this.#clients[position] ??=
       position % 2 === 0 ? new GrpcClient(addresses, settings) : new RestClient(urls, settings);
-    const received = new Received(label, part, this.#start, this.#sightings);
+    const received = new Received(label, part, this.#start, this.#observations);
     return watchWithClient(this.#clients[position], received, this.#start, this.#end.signal);
   }
 

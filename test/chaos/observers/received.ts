@@ -2,7 +2,7 @@ import type { WatchedRecord } from '../../../src/model/records.ts';
 import { type Change, isChange, type Log, listedLine, type Part, toChange } from './log.ts';
 
 /** The changes that all watchers received together. They must agree on the change of each revision. */
-export class Sightings {
+export class Observations {
   readonly changes = new Map<number, Change>();
   readonly #violation: (text: string) => void;
 
@@ -31,17 +31,17 @@ interface Stretch {
 export class Received {
   readonly label: string;
   readonly part: Part;
-  readonly #sightings: Sightings;
+  readonly #observations: Observations;
   readonly #stretches: Stretch[] = [];
   /** A state that is not complete yet. */
   #arriving: string[] = [];
   #reconnections = 0;
 
   /** @param from the revision after which the watch begins; `null` if the registry decides */
-  constructor(label: string, part: Part, from: number | null, sightings: Sightings) {
+  constructor(label: string, part: Part, from: number | null, observations: Observations) {
     this.label = label;
     this.part = part;
-    this.#sightings = sightings;
+    this.#observations = observations;
     if (from !== null) this.#begin(from, null);
   }
 
@@ -69,7 +69,7 @@ export class Received {
     if (isChange(type) && revision !== null && record) {
       if (!this.hasBegun) this.#begin(revision - 1, null);
       this.#stretches.at(-1)?.revisions.push(revision);
-      this.#sightings.saw(this.label, toChange(type, revision, record));
+      this.#observations.saw(this.label, toChange(type, revision, record));
     } else if (type === 'current' && record) this.#arriving.push(listedLine(record));
     else if (type === 'compacted') this.#arriving = [];
     else if (type === 'synced' && revision !== null) {

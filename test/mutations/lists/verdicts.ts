@@ -13,7 +13,7 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all crashed needs no attention',
-    file: 'src/roster/sightings.ts',
+    file: 'src/roster/observations.ts',
     search: " || (type === 'deregistered' && isCrashReason(readReason(reason)))",
     replacement: '',
     caughtBy: [{ test: 'test/views/verdict/histories.test.ts' }],
@@ -69,7 +69,7 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A roster takes the restart of an agent for a boot',
-    file: 'src/roster/sightings.ts',
+    file: 'src/roster/observations.ts',
     search: ' || earlier === claimOf(registration)',
     replacement: '',
     caughtBy: [{ test: 'test/roster/rosters.test.ts' }],

@@ -19,7 +19,7 @@ import { withShortTexts } from './footprint.ts';
 const briefMs = 60_000;
 
 /** What one event says about an instance that does not serve. Snapshots store it, so it refers to no registration. */
-export interface Sighting {
+export interface InstanceObservation {
   readonly id: string;
   /** The name for people, unless that is the id. */
   readonly label?: string | undefined;
@@ -65,7 +65,7 @@ export function isEviction(event: RegistryEvent): boolean {
   return isTerminating(instance) && standingOf(instance).hasFailed && !isRemoval(event) && !isServing(previous);
 }
 
-export function sightingOf(event: RegistryEvent): Sighting {
+export function observationOf(event: RegistryEvent): InstanceObservation {
   const { instance, atMs, revision, reason } = event;
   const { registration, maintenance, registeredAtMs } = instance;
   const { id, version, metadata } = registration;
@@ -94,14 +94,14 @@ export function sightingOf(event: RegistryEvent): Sighting {
 }
 
 /** Describes a listed instance that does not serve, and whose events are unknown. */
-export function sightingOfListed(instance: Instance, nowMs: number): Sighting {
+export function observationOfListed(instance: Instance, nowMs: number): InstanceObservation {
   const { revision, maintenance, registeredAtMs } = instance;
   const sinceMs = standingOf(instance).hasFailed
     ? unhealthySince(instance)
     : (maintenance?.drainedAtMs ?? registeredAtMs);
   // A lease time can have a fraction of a millisecond, which no snapshot may store as a time.
   const atMs = Math.floor(Math.min(nowMs, sinceMs));
-  return sightingOf({ type: 'status', revision, atMs, instance, previous: instance });
+  return observationOf({ type: 'status', revision, atMs, instance, previous: instance });
 }
 
 /** Classifies an event after which its instance does not serve. The roster and all reports use this one rule. */
