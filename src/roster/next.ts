@@ -10,7 +10,7 @@ import type { VacancyKind } from '../model/verdict.ts';
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './relapses.ts';
-import { isGone, isLost, lapseMs, memoryMs, patienceMs, type Roster, type Vacancy } from './roster.ts';
+import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type Vacancy } from './roster.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
 export const maxExpectedPlaces = 1_000;
@@ -102,9 +102,9 @@ function arrive(
   if (vacancy) roster.close(vacancy);
   // Rule 1: after a failure, the old registration can pass its probe at its successor's address until it expires.
   else if (isRefined && !arrival.isAlive && roster.relapses.length > 0 && hasTwin(roster, arrival))
-    roster.surplus.push(atMs + patienceMs);
+    roster.surplus.push(atMs + graceMs);
   else if (atMs >= roster.servingSinceMs + togetherMs)
-    roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
+    roster.surplus.push(atMs + Math.min(graceMs, atMs - roster.servingSinceMs));
   return vacancy;
 }
 
@@ -204,7 +204,7 @@ function claim(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin): voi
   const { starters, unclaimed } = roster;
   if (unclaimed.size === 0) return;
   const of = (unclaimed.get(seen.id) ? (starters.own(seen) ?? starters.newest()) : starters.get(seen.id))?.of;
-  const wanted = of && seen.atMs < of.atMs + patienceMs && placeFor(roster, of, hasTwin);
+  const wanted = of && seen.atMs < of.atMs + graceMs && placeFor(roster, of, hasTwin);
   if (!wanted || wanted.kind === 'failure') return;
   const place = roster.vacancies.own(of) ? unclaimed.own(of) : unclaimed.newest();
   if (!place) return;
@@ -217,7 +217,7 @@ function claim(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin): voi
 function boot(roster: Roster, hosts: readonly string[], atMs: number): void {
   for (const vacancy of roster.unclaimed.all()) {
     const { host = '', drain, atMs: stoppedMs } = vacancy.of;
-    if (!drain && hosts.includes(host) && atMs < stoppedMs + patienceMs) roster.open({ ...vacancy, kind: 'awaited' });
+    if (!drain && hosts.includes(host) && atMs < stoppedMs + graceMs) roster.open({ ...vacancy, kind: 'awaited' });
   }
 }
 
@@ -253,7 +253,7 @@ function expect(
       isAdded: isRefined || undefined,
     });
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
-  roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + patienceMs);
+  roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + graceMs);
   roster.relapses = [];
   if (count > 0) return;
   roster.last = undefined;
@@ -279,7 +279,7 @@ function age(roster: Roster, nowMs: number): void {
     if (isGone(vacancy.of) && !lasts(hasOutlasted ? roster.servingSinceMs : vacancy.of.atMs, keptMs))
       roster.close(vacancy);
     else if (hasOutlasted) roster.open({ ...vacancy, kind: 'planned', failure: undefined });
-    else if (vacancy.kind === 'awaited' && !lasts(vacancy.sinceMs, patienceMs))
+    else if (vacancy.kind === 'awaited' && !lasts(vacancy.sinceMs, graceMs))
       roster.open({ ...vacancy, kind: 'failure' });
   }
   for (const { of } of roster.notes.all()) if (isGone(of) && !lasts(of.atMs, lapseMs)) roster.notes.delete(of.id);

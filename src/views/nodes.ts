@@ -25,7 +25,7 @@ import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
-import { patienceMs } from '../roster/roster.ts';
+import { graceMs } from '../roster/roster.ts';
 import { listOf, quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
@@ -147,7 +147,7 @@ function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<nu
 /** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */
 function isInReboot(instance: Instance, nowMs: number): boolean {
   const silentMs = isRebooting(instance) ? silentSince(instance) : undefined;
-  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - patienceMs;
+  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - graceMs;
 }
 
 function drainedMsOf({ maintenance }: Instance): number {

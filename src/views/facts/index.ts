@@ -17,7 +17,7 @@ import {
 import { outlineOf } from '../../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isFlapping } from '../../roster/relapses.ts';
-import { patienceMs } from '../../roster/roster.ts';
+import { graceMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
@@ -105,7 +105,7 @@ export class Facts {
 
 /** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
 function adviceOn({ service, verdict, roster, nowMs }: Scene): Found[] {
-  const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + patienceMs <= nowMs);
+  const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + graceMs <= nowMs);
   const text = isSettled && !roster?.relapses.some(isFlapping) && expectAdvice(service, verdict);
   return text ? [{ kind: 'advice', subject: service, text }] : [];
 }

@@ -7,7 +7,7 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
 import { isFlapping, type Series } from '../../roster/relapses.ts';
-import { type Entry, isAlarming, isGone, patienceMs, type Roster, type Vacancy } from '../../roster/roster.ts';
+import { type Entry, graceMs, isAlarming, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -58,7 +58,7 @@ export function* findingShortage(
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
   };
-  const hasTime = (starter: Entry | undefined): boolean => !!starter && nowMs < starter.of.atMs + patienceMs;
+  const hasTime = (starter: Entry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
   const spare: string[] = [];
   for (const id of tally.unhealthy) {
     if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);

@@ -4,7 +4,7 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isServing, standingOf } from '../../model/traffic.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { fateAfter, isRemoval } from '../../roster/observations.ts';
-import { patienceMs } from '../../roster/roster.ts';
+import { graceMs } from '../../roster/roster.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
@@ -108,7 +108,7 @@ function kindOfUnknown({ type, instance: { registration, checks }, actor }: Regi
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
 export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: number): boolean {
   if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
-  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < patienceMs;
+  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < graceMs;
 }
 
 type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;
