@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { copyOf } from '../base/text/own-copy.ts';
 import type { Failure } from '../model/verdict.ts';
+import type { Series } from './crash-loops.ts';
 import type { InstanceObservation } from './observations.ts';
-import type { Series } from './relapses.ts';
 
 /** All rosters together keep this much of the instances that are no longer listed. */
 export const maxDepartedBytes = 32 * 1024 ** 2;

@@ -1,8 +1,8 @@
 /** Keeps the rosters within their limit of memory. */
 
 import { type Sliced, slice, sorting } from '../base/slices.ts';
+import { isFlapping } from './crash-loops.ts';
 import { maxDepartedBytes } from './footprint.ts';
-import { isFlapping } from './relapses.ts';
 import { isGone, type Roster } from './roster.ts';
 import type { RosterTable } from './roster-table.ts';
 
@@ -47,6 +47,6 @@ function* forgettingDeparted(roster: Roster, keepsAlarm: boolean): Sliced<void> 
     if (slice.isOver()) yield;
   }
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
-  roster.relapses = keepsAlarm ? roster.relapses.filter(isFlapping) : [];
+  roster.failureSeries = keepsAlarm ? roster.failureSeries.filter(isFlapping) : [];
   if (!keepsAlarm) roster.last = undefined;
 }

@@ -7,9 +7,9 @@
  */
 
 import type { VacancyKind } from '../model/verdict.ts';
+import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './crash-loops.ts';
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
-import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './relapses.ts';
 import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type Vacancy } from './roster.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
@@ -62,8 +62,10 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
       evict(roster, input, hasTwin, isRefined);
       break;
     case 'renewal': // Rule 7.
-      roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }));
-      if (input.ended) relapse(roster, input.ended);
+      roster.failureSeries = roster.failureSeries.filter(
+        (series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }),
+      );
+      if (input.ended) countFailure(roster, input.ended);
       break;
     case 'listed': // Rules 3 and 4, for a roster that begins from the catalog.
       if (input.seen.fate === 'starting') roster.starters.set({ of: input.seen });
@@ -94,14 +96,14 @@ function arrive(
   if (roster.serving++ === 0) roster.servingSinceMs = atMs;
   roster.last = undefined;
   roster.starters.delete(id);
-  if (roster.relapses.some((series) => isEndedBy(series, arrival)))
-    roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, arrival)); // Rule 7.
+  if (roster.failureSeries.some((series) => isEndedBy(series, arrival)))
+    roster.failureSeries = roster.failureSeries.filter((series) => !isEndedBy(series, arrival)); // Rule 7.
   const vacancy = placeFor(roster, arrival, hasTwin);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note) roster.notes.delete(note.of.id);
   if (vacancy) roster.close(vacancy);
   // Rule 1: after a failure, the old registration can pass its probe at its successor's address until it expires.
-  else if (isRefined && !arrival.isAlive && roster.relapses.length > 0 && hasTwin(roster, arrival))
+  else if (isRefined && !arrival.isAlive && roster.failureSeries.length > 0 && hasTwin(roster, arrival))
     roster.surplus.push(atMs + graceMs);
   else if (atMs >= roster.servingSinceMs + togetherMs)
     roster.surplus.push(atMs + Math.min(graceMs, atMs - roster.servingSinceMs));
@@ -119,7 +121,7 @@ function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy
 function leave(roster: Roster, seen: InstanceObservation): void {
   roster.serving--;
   roster.isLongRunning ||= seen.atMs >= roster.servingSinceMs + lapseMs; // Rule 8.
-  if (isFailure(seen) || (seen.wasBrief && !seen.drain)) relapse(roster, seen); // Rule 7.
+  if (isFailure(seen) || (seen.wasBrief && !seen.drain)) countFailure(roster, seen); // Rule 7.
   const hadSurplus = (roster.surplus.pop() ?? 0) > seen.atMs;
   if (!hadSurplus) roster.open(vacancyAfter(undefined, seen));
   else if (isFailure(seen)) roster.notes.set({ of: seen });
@@ -131,8 +133,8 @@ function keepAsLast(roster: Roster, seen: InstanceObservation): void {
   roster.last = isRetired ? { ...seen, minUp: undefined } : seen;
 }
 
-function relapse(roster: Roster, seen: InstanceObservation): void {
-  roster.relapses = withFailure(roster.relapses, seen);
+function countFailure(roster: Roster, seen: InstanceObservation): void {
+  roster.failureSeries = withFailure(roster.failureSeries, seen);
 }
 
 /** Rules 2 to 4: notes what has become of an instance that did not serve before either. */
@@ -146,7 +148,7 @@ function follow(roster: Roster, observation: InstanceObservation): void {
     ? { ...observation, fate: 'starting', atMs: before.atMs }
     : observation;
   if (!isStillStarting) roster.starters.delete(id);
-  if (before?.fate === 'starting' && fate === 'crashed' && isFailure(seen)) relapse(roster, seen); // Rule 7.
+  if (before?.fate === 'starting' && fate === 'crashed' && isFailure(seen)) countFailure(roster, seen); // Rule 7.
   roster.notes.delete(id);
   if (vacancy) update(roster, vacancy, seen);
   else if (seen.fate === 'starting') roster.starters.set({ of: seen });
@@ -254,7 +256,7 @@ function expect(
     });
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
   roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + graceMs);
-  roster.relapses = [];
+  roster.failureSeries = [];
   if (count > 0) return;
   roster.last = undefined;
   roster.isLongRunning = false;
@@ -285,5 +287,5 @@ function age(roster: Roster, nowMs: number): void {
   for (const { of } of roster.notes.all()) if (isGone(of) && !lasts(of.atMs, lapseMs)) roster.notes.delete(of.id);
   if (roster.last && !lasts(roster.last.atMs, memoryMs)) roster.last = undefined;
   roster.surplus = roster.surplus.filter((countsAtMs) => countsAtMs < nowMs + lapseMs && lasts(countsAtMs, 0));
-  roster.relapses = withRecentFailures(roster.relapses, (atMs) => lasts(atMs, flappingMs));
+  roster.failureSeries = withRecentFailures(roster.failureSeries, (atMs) => lasts(atMs, flappingMs));
 }

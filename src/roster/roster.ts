@@ -14,10 +14,10 @@
 import { hashOfText, mix } from '../base/hashes.ts';
 import type { Environment } from '../model/records.ts';
 import type { Failure, VacancyKind } from '../model/verdict.ts';
+import type { Series } from './crash-loops.ts';
 import { bytesOfFailure, bytesOfObservation, bytesOfSeries, bytesPerRoster } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';
 import { type Measures, Places } from './places.ts';
-import type { Series } from './relapses.ts';
 
 /** An additional instance counts after this time. A start, a restart and a reboot get the same time, as in Kubernetes. */
 export const graceMs = 600_000;
@@ -67,9 +67,9 @@ export class Roster {
   readonly starters = new Places<Entry>(measures);
   /** The failures that have left no vacancy. They are only mentioned. */
   readonly notes = new Places<Entry>(measures);
-  #relapses: readonly Series[] = [];
-  #relapseBytes = 0;
-  #relapseDigest = 0;
+  #failureSeries: readonly Series[] = [];
+  #seriesBytes = 0;
+  #seriesDigest = 0;
   /** While nothing serves, this is the latest observation. Its minimum outlives the last instance. */
   last: InstanceObservation | undefined;
   /** The number of vacancies whose instances are no longer listed. */
@@ -87,16 +87,16 @@ export class Roster {
     this.#nameHash = mix(hashOfText(service), hashOfText(environment)) >> 1;
   }
 
-  get relapses(): readonly Series[] {
-    return this.#relapses;
+  get failureSeries(): readonly Series[] {
+    return this.#failureSeries;
   }
 
   /** The series are measured here, because most events of a mass failure leave them as they are. */
-  set relapses(all: readonly Series[]) {
-    if (all === this.#relapses) return;
-    this.#relapses = all;
-    this.#relapseBytes = all.reduce((bytes, series) => bytes + bytesOfSeries(series), 0);
-    this.#relapseDigest = all.reduce((digest, each) => mix(mix(digest, each.sinceMs), each.failures.length), 0) >> 1;
+  set failureSeries(all: readonly Series[]) {
+    if (all === this.#failureSeries) return;
+    this.#failureSeries = all;
+    this.#seriesBytes = all.reduce((bytes, series) => bytes + bytesOfSeries(series), 0);
+    this.#seriesDigest = all.reduce((digest, each) => mix(mix(digest, each.sinceMs), each.failures.length), 0) >> 1;
   }
 
   /** The number of instances that usually serve. */
@@ -106,13 +106,15 @@ export class Roster {
 
   /** Whether the roster knows nothing that the catalog does not show. */
   get isAtRest(): boolean {
-    return this.vacancies.size + this.starters.size + this.notes.size + this.relapses.length === 0 && !this.last?.minUp;
+    return (
+      this.vacancies.size + this.starters.size + this.notes.size + this.failureSeries.length === 0 && !this.last?.minUp
+    );
   }
 
   /** The estimated heap of what this roster keeps of instances that are no longer listed. */
   get departedBytes(): number {
     const bytes =
-      this.vacancies.bytes + this.notes.bytes + this.#relapseBytes + (this.last ? bytesOfObservation(this.last) : 0);
+      this.vacancies.bytes + this.notes.bytes + this.#seriesBytes + (this.last ? bytesOfObservation(this.last) : 0);
     return bytes && bytes + bytesPerRoster;
   }
 
@@ -122,7 +124,7 @@ export class Roster {
     digest = mix(mix(mix(digest, this.vacancies.digest), this.starters.digest), this.notes.digest);
     digest = mix(mix(mix(digest, this.surplus.length), this.last?.revision ?? 0), this.last?.minUp ?? 0);
     // V8 stores a number of 31 bits without an object on every platform.
-    return mix(digest, this.#relapseDigest) >> 1;
+    return mix(digest, this.#seriesDigest) >> 1;
   }
 
   /** Adds a vacancy, or replaces the one of the same instance. */

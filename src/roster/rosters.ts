@@ -6,11 +6,11 @@ import { standsForNodes } from '../model/nodes/nodes.ts';
 import { type EventOutline, type Outline, wholeOf } from '../model/outline.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
+import { isFlapping } from './crash-loops.ts';
 import { maxDepartedBytes, shortSite } from './footprint.ts';
 import { forgettingOldest } from './forgetting.ts';
 import { type HasTwin, type Input, next } from './next.ts';
 import { bootedHostsOf, isEviction, isRemoval, observationOf, observationOfListed } from './observations.ts';
-import { isFlapping } from './relapses.ts';
 import { isGone, type Roster, type Vacancy } from './roster.ts';
 import { countParts, encodePart, isInPart } from './roster-parts.ts';
 import { RosterTable } from './roster-table.ts';
@@ -374,8 +374,8 @@ function fieldsOf({ type, revision, atMs, instance, previous, reason }: Registry
 const isAtRest = (roster: Roster): boolean => roster.isAtRest;
 
 /** Returns whether a service ran only briefly, and all its instances have stopped as planned. */
-function isFinishedJob({ serving, isLongRunning, last, starters, notes, relapses, vacancies }: Roster): boolean {
-  if (serving + starters.size + notes.size > 0 || isLongRunning || relapses.some(isFlapping)) return false;
+function isFinishedJob({ serving, isLongRunning, last, starters, notes, failureSeries, vacancies }: Roster): boolean {
+  if (serving + starters.size + notes.size > 0 || isLongRunning || failureSeries.some(isFlapping)) return false;
   if (last?.fate !== 'stopped' || last.minUp) return false;
   return vacancies.all().every(({ kind, of }) => kind === 'planned' && of.fate === 'stopped');
 }

@@ -3,9 +3,9 @@
 import { environments } from '../model/environment-names.ts';
 import type { Environment } from '../model/records.ts';
 import { fates, vacancyKinds } from '../model/verdict.ts';
+import type { Series } from './crash-loops.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';
-import type { Series } from './relapses.ts';
 import type { Entry, Roster, Vacancy } from './roster.ts';
 
 /** A large roster takes several lines, so that no line takes long to write or to read. */
@@ -35,7 +35,7 @@ export interface InvalidRoster {
 export type RosterLine = StoredRoster | InvalidRoster;
 
 export function linesOf(roster: Roster): StoredRoster[] {
-  const { service, environment, serving, servingSinceMs, last, surplus, relapses } = roster;
+  const { service, environment, serving, servingSinceMs, last, surplus, failureSeries } = roster;
   const [vacancies, starters, notes] = [roster.vacancies.all(), roster.starters.all(), roster.notes.all()];
   const longest = Math.max(1, surplus.length, vacancies.length, starters.length, notes.length);
   const lines: StoredRoster[] = [];
@@ -48,7 +48,7 @@ export function linesOf(roster: Roster): StoredRoster[] {
       isLongRunning: roster.isLongRunning || undefined,
       last,
       surplus: partOf(surplus, first),
-      relapses: partOf(relapses, first),
+      relapses: partOf(failureSeries, first),
       vacancies: partOf(vacancies, first),
       starters: partOf(starters, first),
       notes: partOf(notes, first),
@@ -67,7 +67,7 @@ export function addLine(roster: Roster, line: StoredRoster): void {
   roster.servingSinceMs = line.servingSinceMs;
   roster.isLongRunning = line.isLongRunning === true;
   roster.last = line.last;
-  roster.relapses = line.relapses ?? roster.relapses;
+  roster.failureSeries = line.relapses ?? roster.failureSeries;
   if (line.surplus) roster.surplus.push(...line.surplus);
   for (const vacancy of line.vacancies ?? []) roster.open(vacancy);
   for (const starter of line.starters ?? []) roster.starters.set(starter);

@@ -108,7 +108,7 @@ function isNotable(
   { serving, served_before = 0, starting, failure, vacancies = [] }: EnvironmentVerdict,
   roster?: Roster,
 ): boolean {
-  const failures = roster?.relapses.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
+  const failures = roster?.failureSeries.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
   const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
   const isFinishedJob = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
   return Boolean(starting || failure) || (!isFinishedJob && (isLarge || failures >= severalFailures));

@@ -16,7 +16,7 @@ import {
 } from '../../model/verdict.ts';
 import { outlineOf } from '../../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { isFlapping } from '../../roster/relapses.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
 import { graceMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
@@ -106,7 +106,7 @@ export class Facts {
 /** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
 function adviceOn({ service, verdict, roster, nowMs }: Scene): Found[] {
   const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + graceMs <= nowMs);
-  const text = isSettled && !roster?.relapses.some(isFlapping) && expectAdvice(service, verdict);
+  const text = isSettled && !roster?.failureSeries.some(isFlapping) && expectAdvice(service, verdict);
   return text ? [{ kind: 'advice', subject: service, text }] : [];
 }
 

@@ -5,7 +5,7 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { conditionOf, isServing } from '../../model/traffic.ts';
 import { failureText, vacancyText } from '../../model/verdict.ts';
 import { instanceOf } from '../../registry/catalog/packed-registration.ts';
-import { isFlapping } from '../../roster/relapses.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf } from '../verdict/failure.ts';
 import { grouping } from '../verdict/shortage.ts';
@@ -151,7 +151,7 @@ function factOfWarning(output: string, instances: readonly Instance[]): Found {
 
 /** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
 function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): Found[] {
-  const all = roster?.relapses.filter(({ environment }) => covers(environment)) ?? [];
+  const all = roster?.failureSeries.filter(({ environment }) => covers(environment)) ?? [];
   const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
   const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
   const hasRestarted = (id: string, atMs: number): boolean =>

@@ -84,7 +84,7 @@ function metadataOf({ events, listed, covers }: Scene): MetadataOutline | undefi
 }
 
 function recentFailureText({ rosters, nowMs }: Scene, name: string, verdict: Verdict): string | null {
-  const relapses = rosterIn(rosters.of(name), verdict)?.relapses ?? [];
-  const failedMs = Math.max(0, ...relapses.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
+  const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
+  const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
   return failedMs > nowMs - shortlyMs ? `up, after a failure at ${timeOf(failedMs)}` : null;
 }

@@ -4,9 +4,9 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
-import { isFlapping, type Series } from '../../roster/relapses.ts';
 import { type Entry, graceMs, isAlarming, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
 import type { Tally } from './tally.ts';
 
@@ -26,7 +26,7 @@ export interface Shortage {
   /** The newest instance that has never been ready. */
   readonly newcomer: InstanceObservation | undefined;
   /** The failures of a crash loop. The list is empty unless the service is flapping. */
-  readonly relapses: Series['failures'];
+  readonly loopFailures: Series['failures'];
 }
 
 const noShortage: Shortage = {
@@ -38,7 +38,7 @@ const noShortage: Shortage = {
   noted: undefined,
   starting: 0,
   newcomer: undefined,
-  relapses: [],
+  loopFailures: [],
 };
 
 /** @param covers whether an environment that an instance names belongs to the verdict */
@@ -76,7 +76,7 @@ export function* findingShortage(
     starting:
       starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
     newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
-    relapses: roster.relapses
+    loopFailures: roster.failureSeries
       .filter((series) => isFlapping(series) && covers(series.environment))
       .flatMap((series) => series.failures),
   };
@@ -130,11 +130,12 @@ export interface RecentFailures {
 const noFailures: RecentFailures = { expired: [], flapping: new Set(), sinceMs: Number.POSITIVE_INFINITY };
 
 export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
-  if (rosters.every(({ departed, relapses }) => departed === 0 && !relapses.some(isFlapping))) return noFailures;
+  if (rosters.every(({ departed, failureSeries }) => departed === 0 && !failureSeries.some(isFlapping)))
+    return noFailures;
   const expired = rosters.flatMap((roster) =>
     roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
   );
-  const loops = rosters.flatMap(({ relapses }) => relapses.filter(isFlapping));
+  const loops = rosters.flatMap(({ failureSeries }) => failureSeries.filter(isFlapping));
   return {
     expired,
     flapping: new Set(loops.flatMap(({ failures }) => failures.map(({ id }) => id))),

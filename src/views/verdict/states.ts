@@ -12,7 +12,7 @@ export interface Abroad {
 
 export interface Evidence {
   readonly tally: Readonly<Tally>;
-  readonly shortage: Pick<Shortage, 'alarming' | 'failures' | 'spare' | 'relapses'>;
+  readonly shortage: Pick<Shortage, 'alarming' | 'failures' | 'spare' | 'loopFailures'>;
   readonly isUnserved: boolean;
   readonly isBelowMinimum: boolean;
   readonly hasOverdueRestart: boolean;
@@ -34,7 +34,7 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (shortage.alarming.length > 0 && tally.unknown === 0 && !region) return { state: 'down' };
   if (tally.draining > 0) return { state: 'draining', region };
   if (tally.unknown > 0) return { state: 'unknown' };
-  if (shortage.relapses.length > 0) return { state: 'flapping' };
+  if (shortage.loopFailures.length > 0) return { state: 'flapping' };
   if (region) return { state: evidence.isBelowMinimum ? 'failed_over' : 'remote', region };
   if (tally.unhealthy.length > 0 || evidence.isBelowMinimum) return { state: 'down' };
   // A caller that is cut off need not be registered.
@@ -42,10 +42,10 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   return abroad ? { state: abroad.state, region: abroad.region } : { state: 'missing' };
 }
 
-function stateWhileServing({ shortage: { alarming, relapses }, ...evidence }: Evidence): VerdictState {
+function stateWhileServing({ shortage: { alarming, loopFailures }, ...evidence }: Evidence): VerdictState {
   // A flapping instance does not count as lacking, or the state would change with each of its restarts.
-  if (alarming.some(({ of }) => !relapses.some(({ id }) => id === of.id))) return 'degraded';
-  if (relapses.length > 0) return 'flapping';
+  if (alarming.some(({ of }) => !loopFailures.some(({ id }) => id === of.id))) return 'degraded';
+  if (loopFailures.length > 0) return 'flapping';
   if (evidence.isUnserved) return 'unserved';
   if (evidence.isBelowMinimum) return 'below_minimum';
   if (evidence.hasFailingCalls && !evidence.hasOverdueRestart) return 'failing_calls';
@@ -55,6 +55,6 @@ function stateWhileServing({ shortage: { alarming, relapses }, ...evidence }: Ev
 /** Returns the evidence after a person has stated that as many instances are expected as serve now. */
 export function settled(evidence: Evidence): Evidence {
   const { tally, isBelowMinimum } = evidence;
-  const shortage = { alarming: [], failures: [], spare: tally.unhealthy, relapses: [] };
+  const shortage = { alarming: [], failures: [], spare: tally.unhealthy, loopFailures: [] };
   return { ...evidence, shortage, isBelowMinimum: isBelowMinimum && tally.serving + tally.minUp > 0 };
 }

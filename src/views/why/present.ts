@@ -9,7 +9,7 @@ import { hasCount, type Verdict, verdictText, workingText } from '../../model/ve
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
-import { isFlapping } from '../../roster/relapses.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
 import type { Found } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';
@@ -95,7 +95,7 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
   const { state, failing_calls, region } = verdict;
   if (state === 'failing_calls') return failing_calls && Date.parse(failing_calls.since);
   const roster = rosterIn(records.rosters.of(inquiry.service), verdict);
-  const loops = roster?.relapses.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
+  const loops = roster?.failureSeries.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
   if (state === 'flapping') return loops.length > 0 ? Math.min(...loops) : undefined;
   const isElsewhere =
     !verdict.environment_assumed &&

@@ -3,8 +3,8 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
-import { isFlapping } from '../../roster/relapses.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
 import {
@@ -131,7 +131,7 @@ export class Timeline {
 
   *#readingRosters(now: Moment): Sliced<Census> {
     const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
-    for (const series of this.#rosters.flatMap(({ relapses }) => relapses))
+    for (const series of this.#rosters.flatMap(({ failureSeries }) => failureSeries))
       if (isFlapping(series) && this.covers(series.environment))
         this.loops.set(series.sinceMs, series.failures.at(-1)?.atMs ?? 0);
     const alarming = new Set(census.alarming.map(({ of }) => of.id));
