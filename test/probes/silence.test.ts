@@ -10,7 +10,7 @@ import { Prober } from '../../src/probes/prober.ts';
 type Step = Partial<Record<'state' | 'shows', readonly Partial<InstanceRecord>[]>>;
 
 const cases: readonly { readonly steps: readonly Step[] }[] = JSON.parse(
-  readFileSync(new URL('../client-cases/own-cut-cases.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('../client-cases/client-partition-cases.json', import.meta.url), 'utf8'),
 );
 
 /** Returns the status that both clients show after their own cut, if the only probe of an instance has this output. */

@@ -4,11 +4,11 @@ import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { NoMemberError } from '../member-link.ts';
+import { ClientPartitions } from './client-partitions.ts';
 import { Lane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
 import { ConnectionError, type MemberConnection, type Outgoing, objectIn, type Reply } from './member-connection.ts';
 import type { Finding, MemberPool, PoolMember } from './member-pool.ts';
-import { OwnCuts } from './own-cuts.ts';
 
 /** How one request is sent. */
 export interface Plan {
@@ -56,14 +56,14 @@ const pauseMs = { first: 100, longest: 2_000 };
 
 /** Sends requests to the members, and moves each request to another member if that is safe. */
 export class Failover {
-  readonly cuts: OwnCuts;
+  readonly cuts: ClientPartitions;
   readonly #pool: MemberPool;
   readonly #facilities: Facilities;
   readonly #lanes = new Map<LaneName, Lane>();
   readonly #closing = new AbortController();
 
   constructor(pool: MemberPool, facilities: Facilities) {
-    this.cuts = new OwnCuts(facilities);
+    this.cuts = new ClientPartitions(facilities);
     this.#pool = pool;
     this.#facilities = facilities;
   }

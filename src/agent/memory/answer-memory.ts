@@ -1,6 +1,6 @@
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import type { OwnCut } from '../../model/own-cut.ts';
+import type { ClientPartition } from '../../model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
 import { largeBytes } from '../forward/limits.ts';
@@ -88,7 +88,7 @@ export class AnswerMemory {
     wallMs: () => number,
     log: Pick<AgentLog, 'warn'>,
     defaultToken: () => string | undefined,
-    latestCut: () => OwnCut | null,
+    latestCut: () => ClientPartition | null,
   ) {
     this.#awaited = new AwaitedParts(facilities, wallMs, latestCut);
     this.#facilities = facilities;
@@ -188,7 +188,13 @@ export class AnswerMemory {
     return { ...reply, body: this.#entries.get(key)?.body ?? reply.body };
   }
 
-  async #learnAfterCut(cut: OwnCut, question: Question, old: Entry, first: Answer, reply: MemberReply): Promise<Reply> {
+  async #learnAfterCut(
+    cut: ClientPartition,
+    question: Question,
+    old: Entry,
+    first: Answer,
+    reply: MemberReply,
+  ): Promise<Reply> {
     const { key, target, token = this.#defaultToken() } = question;
     const get = readerAt(reply.member, token, this.#facilities);
     let latest: Reply = reply;

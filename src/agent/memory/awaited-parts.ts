@@ -1,13 +1,18 @@
 /**
- * After its own cut, the agent keeps silent instances in its answers for a while (see `model/own-cut.ts`). An answer does not
+ * After its own cut, the agent keeps silent instances in its answers for a while (see `model/client-partition.ts`). An answer does not
  * say why it lacks an instance, so the agent reads that in the history.
  */
 
 import type { Facilities } from '../../client/calls/facilities.ts';
+import {
+  awaitedUntilMs,
+  type ClientPartition,
+  isLastResortAfter,
+  isSilentAfter,
+} from '../../model/client-partition.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
-import { awaitedUntilMs, isLastResortAfter, isSilentAfter, type OwnCut } from '../../model/own-cut.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { objectIn, type Reply } from '../forward/member-connection.ts';
@@ -40,17 +45,17 @@ type Absent = Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', re
 export class AwaitedParts {
   readonly #facilities: Facilities;
   readonly #wallMs: () => number;
-  readonly #latestCut: () => OwnCut | null;
+  readonly #latestCut: () => ClientPartition | null;
   readonly #shared = new Map<string, Promise<Absent>>();
 
-  constructor(facilities: Facilities, wallMs: () => number, latestCut: () => OwnCut | null) {
+  constructor(facilities: Facilities, wallMs: () => number, latestCut: () => ClientPartition | null) {
     this.#facilities = facilities;
     this.#wallMs = wallMs;
     this.#latestCut = latestCut;
   }
 
   /** Returns the cut through which an answer may have lost instances since a member last confirmed all of it. */
-  cutSince(confirmedAtMs: number): OwnCut | null {
+  cutSince(confirmedAtMs: number): ClientPartition | null {
     const cut = this.#latestCut();
     if (!cut || this.#facilities.monotonicMs() >= cut.untilMs + maxWaitMs) return null;
     return confirmedAtMs < agentsDueAtMs(cut) ? cut : null;
@@ -58,7 +63,7 @@ export class AwaitedParts {
 
   /** Returns the answer for the caller, and whether that answer has parts of the old one. */
   async complete(
-    cut: OwnCut,
+    cut: ClientPartition,
     target: string,
     old: Answer,
     first: Answer,
@@ -86,7 +91,7 @@ export class AwaitedParts {
     return { answer: provisional({ status: old.status, headers, body }), isAwaiting: true };
   }
 
-  #absent(cut: OwnCut, target: string, lost: readonly Part[], reader: Reader): Promise<Absent> {
+  #absent(cut: ClientPartition, target: string, lost: readonly Part[], reader: Reader): Promise<Absent> {
     const asked = serviceOf(target);
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
     if (asked) search.set('service', nativeName(asked.service));
@@ -111,7 +116,7 @@ function awaitedOf(
 }
 
 /** Returns when the agents of the other hosts have had their time to return. */
-function agentsDueAtMs({ untilMs }: OwnCut): number {
+function agentsDueAtMs({ untilMs }: ClientPartition): number {
   return untilMs + nodeCriticalSeconds * 1_000;
 }
 

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import type { OwnCut } from '../../model/own-cut.ts';
+import type { ClientPartition } from '../../model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { Failover } from '../forward/failover.ts';
 import { bearer } from '../forward/member-connection.ts';
@@ -32,7 +32,7 @@ export class MemoryKeeper {
   readonly #stopping = new AbortController();
   #loops: Promise<unknown> | null = null;
   #savedAtMs = 0;
-  #savedCut: OwnCut | null = null;
+  #savedCut: ClientPartition | null = null;
   #hasFailed = false;
 
   constructor(options: MemoryKeeperOptions) {
@@ -131,6 +131,6 @@ export class MemoryKeeper {
   }
 }
 
-function shifted({ fromMs, untilMs }: OwnCut, byMs: number): OwnCut {
+function shifted({ fromMs, untilMs }: ClientPartition, byMs: number): ClientPartition {
   return { fromMs: fromMs + byMs, untilMs: untilMs + byMs };
 }

@@ -1,5 +1,5 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import type { OwnCut } from '../../model/own-cut.ts';
+import type { ClientPartition } from '../../model/client-partition.ts';
 import { objectIn } from '../forward/member-connection.ts';
 import { readAnswers, type SavedAnswer, writeAnswers } from './answer-file.ts';
 
@@ -10,8 +10,8 @@ export interface MemoryStore {
   readAnswers(): Promise<{ readonly answers: readonly SavedAnswer[]; readonly isDamaged: boolean }>;
   writeAnswers(answers: readonly SavedAnswer[]): Promise<void>;
   /** Returns `null` if no cut is saved, or if it cannot be read. */
-  readCut(): Promise<OwnCut | null>;
-  writeCut(cut: OwnCut): Promise<void>;
+  readCut(): Promise<ClientPartition | null>;
+  writeCut(cut: ClientPartition): Promise<void>;
 }
 
 /** The cut has a small file of its own, because it is written again and again while it lasts. */

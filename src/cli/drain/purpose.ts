@@ -3,10 +3,10 @@
  * knows whether it was started for that failure, and whether the process still answers, so the run holds itself back.
  */
 
+import { isSilentAfter } from '../../model/client-partition.ts';
 import { isGuarded } from '../../model/drains/guard.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
-import { isSilentAfter } from '../../model/own-cut.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack } from './held-back.ts';

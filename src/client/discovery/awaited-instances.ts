@@ -1,14 +1,14 @@
-import { environmentOf } from '../../model/drains/guard.ts';
 import {
   awaitedUntilMs,
+  type ClientPartition,
   canExpire,
   catchUpMs,
   countsAsCut,
   isLastResortAfter,
   isSilentAfter,
-  type OwnCut,
   standInOf,
-} from '../../model/own-cut.ts';
+} from '../../model/client-partition.ts';
+import { environmentOf } from '../../model/drains/guard.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
@@ -16,7 +16,7 @@ import type { InstanceTable } from './instance-table.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 
-/** Puts off the changes by which a view would lose silent instances after its own cut (see `model/own-cut.ts`). */
+/** Puts off the changes by which a view would lose silent instances after its own cut (see `model/client-partition.ts`). */
 export class AwaitedInstances {
   readonly #facilities: Facilities;
   readonly #keepMs: number;
@@ -25,7 +25,7 @@ export class AwaitedInstances {
   readonly #awaited = new Map<string, { readonly record: WatchedRecord; readonly sinceMs: number }>();
   /** The awaited instances that stay only while no other instance serves, by service and id. */
   readonly #lastResorts = new Map<string, Map<string, WatchedRecord>>();
-  #cut: OwnCut = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
+  #cut: ClientPartition = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
   #dueAtMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
 
@@ -37,7 +37,7 @@ export class AwaitedInstances {
   }
 
   /** Notes that the watch works again. */
-  returned(cut: OwnCut): void {
+  returned(cut: ClientPartition): void {
     if (countsAsCut(cut)) this.#cut = cut;
   }
 

@@ -2,7 +2,7 @@
 
 import type { Sliced } from '../../base/slices.ts';
 import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
-import { showsSilence } from '../../model/own-cut.ts';
+import { showsSilence } from '../../model/client-partition.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
 import type { Loss } from './losses.ts';

@@ -3,6 +3,7 @@ import { acceptedRequestMutations } from './accepted-requests.ts';
 import { agentMutations } from './agents.ts';
 import { apiMutations } from './apis.ts';
 import { checkMutations } from './checks.ts';
+import { clientPartitionMutations } from './client-partitions.ts';
 import { fleetMutations } from './fleet.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
@@ -11,7 +12,6 @@ import { memberMutations } from './member.ts';
 import { membershipMutations } from './membership.ts';
 import { operationMutations } from './operation.ts';
 import { overloadMutations } from './overload.ts';
-import { ownCutMutations } from './own-cuts.ts';
 import { presumptionMutations } from './presumptions.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
@@ -44,7 +44,7 @@ const layers = [
   verdictMutations,
   acceptedRequestMutations,
   fleetMutations,
-  ownCutMutations,
+  clientPartitionMutations,
   apiMutations,
   storageMutations,
   typescriptClientMutations,

@@ -1,11 +1,11 @@
 import type { SavedAnswer } from '../../../src/agent/memory/answer-file.ts';
 import type { MemoryStore } from '../../../src/agent/memory/memory-store.ts';
-import type { OwnCut } from '../../../src/model/own-cut.ts';
+import type { ClientPartition } from '../../../src/model/client-partition.ts';
 
 /** Stands for the files in which an agent keeps its remembered answers. */
 export function simulatedMemoryStore(): MemoryStore {
   let answers: readonly SavedAnswer[] = [];
-  let cut: OwnCut | null = null;
+  let cut: ClientPartition | null = null;
   return {
     file: 'answers',
     readAnswers: async () => ({ answers, isDamaged: false }),

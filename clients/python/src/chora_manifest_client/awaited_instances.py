@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Dict, List, NamedTuple, Optional, Set
 
-from .own_cut import OwnCut, can_expire, is_last_resort, is_silent, stand_in
+from .client_partition import ClientPartition, can_expire, is_last_resort, is_silent, stand_in
 from .records import ServiceRecord
 from .rotation import is_serving, is_taken_as_up
 
@@ -20,9 +20,9 @@ class Loss(NamedTuple):
 
 
 class AwaitedInstances:
-    """Puts off the losses of one service (see ``own_cut.py``). The caller holds the lock of the view."""
+    """Puts off the losses of one service (see ``client_partition.py``). The caller holds the lock of the view."""
 
-    def __init__(self, cut: OwnCut) -> None:
+    def __init__(self, cut: ClientPartition) -> None:
         self._cut = cut
         self.losses: Dict[str, Loss] = {}
         #: The ids of the instances that stay only while no other instance serves.

@@ -11,7 +11,7 @@ from . import fork_safety
 from .keep_times import KeepTimes
 from .member import Query
 from .nearest import LOCAL, region_of
-from .own_cut import OwnCut
+from .client_partition import ClientPartition
 from .own_environment import NEAREST, is_usable, widened
 from .read_only import read_only
 from .records import ServiceRecord
@@ -81,7 +81,7 @@ class ServiceView:
         self.query: Query = tuple(each for each in widened(filters) if not self._own_status or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
-        self._cut = OwnCut(keep.outage)
+        self._cut = ClientPartition(keep.outage)
         #: Whether the watch has delivered an event since it was last interrupted.
         self._has_delivered = False
         self._on_change = on_change

@@ -7,7 +7,7 @@ from typing import Dict, Iterable, List, Optional, Sequence, Tuple
 from .awaited_instances import AwaitedInstances
 from .keep_times import Kept
 from .nearest import region_of
-from .own_cut import OwnCut
+from .client_partition import ClientPartition
 from .own_environment import used_records
 from .records import ServiceRecord
 from .rotation import is_serving, list_order
@@ -22,7 +22,7 @@ class ViewedService:
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
     """
 
-    def __init__(self, is_nearest: bool, environment: Optional[str], omits_draining: bool, cut: OwnCut, read_at: float) -> None:
+    def __init__(self, is_nearest: bool, environment: Optional[str], omits_draining: bool, cut: ClientPartition, read_at: float) -> None:
         self._omits_draining = omits_draining
         self._environment = environment
         self._is_nearest = is_nearest

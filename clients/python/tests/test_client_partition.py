@@ -1,4 +1,4 @@
-"""What a view keeps after its own cut. ``test/client-cases/own-cut.test.ts`` explains the cases, and runs them too."""
+"""What a view keeps after its own cut. ``test/client-cases/client-partition.test.ts`` explains the cases, and runs them too."""
 
 import json
 import pathlib
@@ -13,7 +13,7 @@ from chora_manifest_client.keep_times import KeepTimes
 from chora_manifest_client.service_view import ServiceView
 from chora_manifest_client.watch_events import WatchEvent
 
-CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/own-cut-cases.json"
+CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/client-partition-cases.json"
 TTL = {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}
 
 
@@ -29,7 +29,7 @@ def events_of(step: Dict[str, Any], revision: int) -> List[WatchEvent]:
     return [*(event("current", given) for given in step["state"]), WatchEvent(type="synced", revision=revision, record=None)]
 
 
-class OwnCutCases(unittest.TestCase):
+class ClientPartitionCases(unittest.TestCase):
     def test_a_view_keeps_the_same_instances_as_the_typescript_client(self) -> None:
         for case in json.loads(CASES.read_text()):
             with self.subTest(case["title"]):

@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.ts';
 const ofAgent = 'test/agent/memory/after-cut.test.ts';
 
 /** Faults of callers that are cut off from the registry, or that have just reached it again. */
-export const ownCutMutations: readonly Mutation[] = [
+export const clientPartitionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A view loses its running services when its own cut heals',
@@ -15,7 +15,7 @@ export const ownCutMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The lookups of an agent shrink when its own cut heals',
-    file: 'src/agent/forward/own-cuts.ts',
+    file: 'src/agent/forward/client-partitions.ts',
     search: 'this.#ended = this.latest;',
     replacement: '',
     caughtBy: [{ test: ofAgent, named: 'waits for silent instances' }],

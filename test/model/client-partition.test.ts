@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isSilentAfter } from '../../src/model/own-cut.ts';
+import { isSilentAfter } from '../../src/model/client-partition.ts';
 import { record } from '../client/scripted-watch.ts';
 
 test.each([

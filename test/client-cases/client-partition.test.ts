@@ -1,4 +1,4 @@
-/** `clients/python/tests/test_own_cut.py` runs the same cases, so that both clients keep the same instances after a cut. */
+/** `clients/python/tests/test_client_partition.py` runs the same cases, so that both clients keep the same instances after a cut. */
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -21,7 +21,7 @@ interface Step {
 }
 
 const cases: readonly { title: string; before?: Given; keep?: number; steps: readonly Step[] }[] = JSON.parse(
-  readFileSync(new URL('own-cut-cases.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('client-partition-cases.json', import.meta.url), 'utf8'),
 );
 
 test.for(cases)('after its own cut, a view $title', ({ before = {}, keep = 3_600, steps }) => {

@@ -1,15 +1,15 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { countsAsCut, type OwnCut } from '../../model/own-cut.ts';
+import { type ClientPartition, countsAsCut } from '../../model/client-partition.ts';
 
 /**
  * Finds the times in which the agent's heartbeats and registrations did not reach the registry. Lookups cannot show that,
  * because a member that is cut off together with the agent still serves them.
  */
-export class OwnCuts {
+export class ClientPartitions {
   readonly #facilities: Facilities;
   #servedAtMs: number;
   #isFailing = false;
-  #ended: OwnCut | null = null;
+  #ended: ClientPartition | null = null;
 
   constructor(facilities: Facilities) {
     this.#facilities = facilities;
@@ -17,13 +17,13 @@ export class OwnCuts {
   }
 
   /** The latest cut. If it still lasts, its end is the present. */
-  get latest(): OwnCut | null {
+  get latest(): ClientPartition | null {
     const cut = { fromMs: this.#servedAtMs, untilMs: this.#facilities.monotonicMs() };
     return this.#isFailing && countsAsCut(cut) ? cut : this.#ended;
   }
 
   /** Takes over the latest cut of the agent's previous process. */
-  restore(cut: OwnCut): void {
+  restore(cut: ClientPartition): void {
     this.#ended ??= cut;
   }
 

@@ -1,7 +1,7 @@
 """A cache that could not reach the registry must assume that its services could not either.
 
 So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
-too. ``src/model/own-cut.ts`` has the same rule for TypeScript, and both pass ``test/client-cases/own-cut-cases.json``.
+too. ``src/model/client-partition.ts`` has the same rule for TypeScript, and both pass ``test/client-cases/client-partition-cases.json``.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _HEALTH = ("status", "presumed", "checks")
 _LEADERSHIP = ("leader", "leader_token")
 
 
-class OwnCut:
+class ClientPartition:
     """The latest time in which a view did not reach the registry."""
 
     def __init__(self, keep_seconds: float) -> None:

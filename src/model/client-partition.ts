@@ -1,8 +1,8 @@
 /**
  * A caller that could not reach the registry must assume that its services could not either. So when the caller returns, it
  * keeps the instances that were lost only through silence, until those have had time to return too. The views of the client
- * and the host agent follow this rule, and `own_cut.py` repeats it for Python. Both clients pass
- * `test/client-cases/own-cut-cases.json`.
+ * and the host agent follow this rule, and `client_partition.py` repeats it for Python. Both clients pass
+ * `test/client-cases/client-partition-cases.json`.
  */
 
 import { type CheckRecord, silenceCodeOf } from './checks/checks.ts';
@@ -10,7 +10,7 @@ import type { ChangeEvent, InstanceRecord, WatchedRecord } from './records.ts';
 import { isTakenAsUp } from './traffic.ts';
 
 /** A time in which a caller did not reach the registry, on the caller's monotonic clock. */
-export interface OwnCut {
+export interface ClientPartition {
   readonly fromMs: number;
   readonly untilMs: number;
 }
@@ -24,7 +24,7 @@ const shortestCutMs = 5_000;
  */
 export const catchUpMs = 1_000;
 
-export function countsAsCut({ fromMs, untilMs }: OwnCut): boolean {
+export function countsAsCut({ fromMs, untilMs }: ClientPartition): boolean {
   return untilMs - fromMs >= shortestCutMs;
 }
 
@@ -66,6 +66,6 @@ export function standInOf({ status, presumed, checks }: InstanceRecord, latest: 
 }
 
 /** Returns until when the caller waits for a silent instance. */
-export function awaitedUntilMs({ untilMs }: OwnCut, { ttl }: Pick<InstanceRecord, 'ttl'>): number {
+export function awaitedUntilMs({ untilMs }: ClientPartition, { ttl }: Pick<InstanceRecord, 'ttl'>): number {
   return untilMs + ttl.unhealthy_after * 1_000;
 }
