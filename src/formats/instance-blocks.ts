@@ -1,5 +1,5 @@
+import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
 import type { Instance } from '../model/machine.ts';
-import type { Outline, RegistrationOutline } from '../model/outline.ts';
 import type { Registration, Status } from '../model/records.ts';
 import {
   endOf,
@@ -70,19 +70,19 @@ export function textsOfRegistration(registration: Registration): RegistrationTex
 
 export type Additions = Extras & { readonly set?: readonly [draining: 0 | 1, weight: number] };
 
-export function additionsOf(instance: Outline): Additions | undefined {
+export function additionsOf(instance: InstanceHeader): Additions | undefined {
   const { maintenance } = instance;
   const extras = extrasOf(instance);
   return maintenance ? { ...extras, set: [maintenance.draining ? 1 : 0, maintenance.weight] } : extras;
 }
 
 /** @throws Error as `storedInstance` */
-export function withAdditions<Known extends RegistrationOutline>(
+export function withAdditions<Known extends RegistrationHeader>(
   registration: Known,
   status: Status,
   counts: Counts,
   additions: Additions | undefined,
-): Outline<Known> {
+): InstanceHeader<Known> {
   if (!additions) return storedInstance(registration, status, counts);
   const { set, ...extras } = additions;
   return storedInstance(registration, status, counts, extras, set?.[0], set?.[1]);
@@ -112,11 +112,11 @@ export class BlockEncoder {
 
   /** @param isRepeated whether the instance that was added before has the same registration */
   add(instance: Instance, isRepeated = false): void {
-    this.addOutline(instance, isRepeated ? null : textsOfRegistration(instance.registration));
+    this.addHeader(instance, isRepeated ? null : textsOfRegistration(instance.registration));
   }
 
   /** @param texts those of the registration, or `null` if the instance that was added before has the same registration */
-  addOutline(instance: Outline, texts: RegistrationTexts | null): void {
+  addHeader(instance: InstanceHeader, texts: RegistrationTexts | null): void {
     const form = !texts ? forms.repeated : texts.end ? (this.#ends.take(texts.end) ?? forms.newEnd) : forms.whole;
     const text = !texts ? '' : form < 0 ? texts.start + texts.end : texts.start;
     const additions = additionsOf(instance);

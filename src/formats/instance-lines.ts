@@ -1,7 +1,7 @@
 import { checkStatuses } from '../model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
 import type { Instance } from '../model/machine.ts';
 import { defaultWeight, drainHolders, type StoredMaintenance, storedMaintenance } from '../model/maintenance.ts';
-import type { Outline, RegistrationOutline } from '../model/outline.ts';
 import { presumptions, type Registration, type Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
@@ -39,7 +39,7 @@ export type Extras = Omit<Instance, keyof Counts | 'registration' | 'status' | '
 const noExtras: Extras = {};
 
 /** Returns the extras in a fixed order, or `undefined` if the instance has none. */
-export function extrasOf({ checks, maintenance, leaderToken, presumed }: Outline): Extras | undefined {
+export function extrasOf({ checks, maintenance, leaderToken, presumed }: InstanceHeader): Extras | undefined {
   if (!checks && !maintenance && leaderToken === undefined) return presumed && { presumed };
   // A new field of `Instance` fails to compile until it is listed here, which stores it in lines and in blocks.
   const extras: { readonly [Field in keyof Required<Extras>]: Extras[Field] } = {
@@ -89,14 +89,14 @@ export function instanceIn(text: string, known?: Registration): Instance {
  * Assembles an instance from its stored values.
  * @throws Error if the values contradict each other
  */
-export function storedInstance<Known extends RegistrationOutline>(
+export function storedInstance<Known extends RegistrationHeader>(
   registration: Known,
   status: Status,
   counts: Counts,
   extras?: Extras,
   draining: 0 | 1 = 0,
   weight = defaultWeight,
-): Outline<Known> {
+): InstanceHeader<Known> {
   checkCounts(draining, weight);
   const { checks, reason, note, drainedAtMs, holders, run, nodeRun } = extras ?? noExtras;
   if (drainedAtMs !== undefined) checkCounts(drainedAtMs);
@@ -106,7 +106,7 @@ export function storedInstance<Known extends RegistrationOutline>(
     throw new Error('The snapshot is damaged: a drain has an unknown holder.');
   if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
     throw new Error('The snapshot is damaged: the checks of an instance have no state.');
-  const instance: Outline<Known> = {
+  const instance: InstanceHeader<Known> = {
     // The fields have the same order as in `CommandExecutor`, so that V8 uses one hidden class for all instances, and
     // restored instances print the same as others.
     registration,

@@ -1,6 +1,6 @@
 import type { RegistryEvent } from '../model/machine.ts';
-import { keepsRegistration, outlineOf, serviceOf } from '../registry/catalog/packed-events.ts';
-import { memoryOfOutline } from '../registry/catalog/packed-registration.ts';
+import { eventHeaderOf, keepsRegistration, serviceOf } from '../registry/catalog/packed-events.ts';
+import { memoryOfHeader } from '../registry/catalog/packed-registration.ts';
 import { isLocalEvent, type LocalEvents } from './local-events.ts';
 
 /** The state before the first event. */
@@ -142,19 +142,19 @@ export class EventHistory implements LocalEvents {
 /** Estimates the memory of the registrations that an event keeps alive. */
 function bytesOf(event: RegistryEvent): number {
   if (keepsRegistration(event)) return 0;
-  const { type, instance, previous } = outlineOf(event);
-  const replaced = type === 'updated' && previous ? memoryOfOutline(previous.registration) : 0;
-  return memoryOfOutline(instance.registration) + replaced;
+  const { type, instance, previous } = eventHeaderOf(event);
+  const replaced = type === 'updated' && previous ? memoryOfHeader(previous.registration) : 0;
+  return memoryOfHeader(instance.registration) + replaced;
 }
 
 /** Estimated memory of the registration that the state no longer has after this event. */
 export function memoryReplacedBy(event: RegistryEvent): number {
-  const previous = keepsRegistration(event) ? null : outlineOf(event).previous;
-  return previous ? memoryOfOutline(previous.registration) : 0;
+  const previous = keepsRegistration(event) ? null : eventHeaderOf(event).previous;
+  return previous ? memoryOfHeader(previous.registration) : 0;
 }
 
 /** Whether an instance became unhealthy or expired. */
 export function isFailure(event: RegistryEvent): boolean {
-  const { type, instance } = outlineOf(event);
+  const { type, instance } = eventHeaderOf(event);
   return type === 'expired' || (type === 'status' && instance.status === 'unhealthy');
 }

@@ -2,7 +2,7 @@ import { hashOfText } from '../base/hashes.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { datacenterOf, localDatacenter } from '../model/regions/datacenters.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { isLocalEvent } from './local-events.ts';
 
 /*
@@ -35,7 +35,7 @@ export interface IndexRow {
 export function encodeIndexRow(page: readonly RegistryEvent[]): Buffer {
   const distinct = new Set<number>();
   for (const event of page) {
-    const { name, id } = outlineOf(event).instance.registration;
+    const { name, id } = eventHeaderOf(event).instance.registration;
     const prefix = isLocalEvent(event) ? '' : copyPrefix;
     distinct.add(hashOfText(prefix + name)).add(hashOfText(prefix + id));
   }

@@ -1,7 +1,7 @@
 import { BlockDecoder, BlockEncoder } from '../formats/instance-blocks.ts';
 import { instanceIn, lineOf } from '../formats/instance-lines.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { textsOf } from '../registry/catalog/packed-registration.ts';
 import { blocksLevel, compactHistoryLevel } from '../registry/levels.ts';
 
@@ -40,12 +40,12 @@ function encodeBlock(events: readonly RegistryEvent[]): string {
   const values: unknown[] = [];
   let last = { revision: 0, atMs: 0 };
   for (const event of events) {
-    const { type, revision, atMs, instance, previous, serviceSize, actor, reason } = outlineOf(event);
+    const { type, revision, atMs, instance, previous, serviceSize, actor, reason } = eventHeaderOf(event);
     const kind = previous === null ? 'none' : previous === instance ? 'same' : 'other';
     values.push(type, revision - last.revision, atMs - last.atMs, kind, serviceSize, actor, reason);
-    encoder.addOutline(instance, textsOf(instance.registration));
+    encoder.addHeader(instance, textsOf(instance.registration));
     if (previous && kind === 'other')
-      encoder.addOutline(
+      encoder.addHeader(
         previous,
         previous.registration === instance.registration ? null : textsOf(previous.registration),
       );

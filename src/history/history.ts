@@ -7,7 +7,7 @@ import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { matchingCost } from '../model/queries/filters.ts';
 import type { InstanceFilter, ServedOptions } from '../model/service.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { memoryOfEvents } from './archive/archive-pages.ts';
 import { maxFoundBytes, searchArchive } from './archive/archive-search.ts';
 import type { EventArchive } from './archive/event-archive.ts';
@@ -266,7 +266,7 @@ function matchesIn(events: readonly RegistryEvent[], position: number, filter: I
     if (event.revision <= position) continue;
     through = event.revision;
     if (concerns(event, filter)) revisions.push(through);
-    cost += costOf(filter.metadata ? event.instance : outlineOf(event).instance);
+    cost += costOf(filter.metadata ? event.instance : eventHeaderOf(event).instance);
     if (cost >= sliceEvents) break;
   }
   return { revisions, through };

@@ -4,10 +4,10 @@
  */
 
 import type { RegistryEvent } from '../model/machine.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 
 export function isLocalEvent(event: RegistryEvent): boolean {
-  return outlineOf(event).instance.registration.datacenter === undefined;
+  return eventHeaderOf(event).instance.registration.datacenter === undefined;
 }
 
 /** The events in memory, without those of copies. */

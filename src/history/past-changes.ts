@@ -4,7 +4,7 @@ import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '.
 import type { RegistryEvent } from '../model/machine.ts';
 import { datacenterOf, localDatacenter } from '../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../model/service.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type EventHistory, isFailure } from './event-history.ts';
 import { timesOf } from './event-index.ts';
@@ -148,7 +148,7 @@ function* counting(
     }
     counts.changes++;
     if (!isFailure(event)) continue;
-    if (event.type !== 'expired') unhealthy.add(outlineOf(event).instance.leaseId);
+    if (event.type !== 'expired') unhealthy.add(eventHeaderOf(event).instance.leaseId);
     else if (unhealthy.delete(event.instance.leaseId) && event.previous?.status === 'unhealthy') continue;
     counts.failures++;
     failures++;

@@ -1,9 +1,9 @@
-import type { Outline } from '../model/outline.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { StatusGroupEvent } from '../model/queries/grouped-watch.ts';
 import type { InstanceFilter } from '../model/service.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import type { NextEvents } from './history.ts';
-import { isStatusOnly, matchesOutline } from './watching.ts';
+import { isStatusOnly, matchesHeader } from './watching.ts';
 
 /** This keeps a group far below the size that clients accept for an event, even with the longest ids. */
 const maxChanges = 500;
@@ -36,14 +36,14 @@ export function statusGroupAt(next: NextEvents, first: number, filter: InstanceF
 }
 
 /** Returns the instance after an event, if a `StatusGroup` can say all that the watcher does not know of it. */
-function groupableAt({ revisions, eventOf }: NextEvents, at: number, filter: InstanceFilter): Outline | null {
+function groupableAt({ revisions, eventOf }: NextEvents, at: number, filter: InstanceFilter): InstanceHeader | null {
   const revision = revisions[at];
   const event = revision === undefined ? undefined : eventOf(revision);
   if (event?.type !== 'status') return null;
-  const { instance, previous } = outlineOf(event);
+  const { instance, previous } = eventHeaderOf(event);
   if (!previous || !isStatusOnly(instance, previous) || instance.registration.datacenter !== undefined) return null;
   // The event concerns the watch, so only a condition on the status can exclude one of the two versions.
-  return filter.status === undefined || (matchesOutline(instance, filter) && matchesOutline(previous, filter))
+  return filter.status === undefined || (matchesHeader(instance, filter) && matchesHeader(previous, filter))
     ? instance
     : null;
 }

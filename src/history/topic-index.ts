@@ -4,7 +4,7 @@ import { OneAtATime } from '../base/runtime/one-at-a-time.ts';
 import { lowerBound } from '../base/sorted-keys.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { InstanceFilter } from '../model/service.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { everyEvent, type Topic, type TopicKind, topicsFor, visitTopics } from './watching.ts';
 
 /*
@@ -144,7 +144,7 @@ export class TopicIndex {
 
   /** After a cold start, the events of a service follow each other, and most of them have the same topics. */
   #marksOf(event: RegistryEvent): readonly number[] {
-    const { instance, previous } = outlineOf(event);
+    const { instance, previous } = eventHeaderOf(event);
     const { name, metadata } = instance.registration;
     if (previous && previous.registration.metadata !== metadata) return marksOf(event);
     if (this.#last?.metadata !== metadata || this.#last.name !== name)

@@ -1,15 +1,15 @@
 import { memoize } from '../base/memoize.ts';
 import { RecentWeakMap } from '../base/recent-weak-map.ts';
+import type { InstanceHeader, MetadataHeader } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { inService, type Maintenance } from '../model/maintenance.ts';
-import type { MetadataOutline, Outline } from '../model/outline.ts';
 import { matches, matchesRegistration } from '../model/queries/filters.ts';
 import type { ChangeEvent, WatchedRecord } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../model/stored/fields.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { sortedJson } from '../model/validation/json-values.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { instanceOf, PackedRegistration } from '../registry/catalog/packed-registration.ts';
 import { RowFilter } from '../registry/catalog/row-filter.ts';
 import { newRecord, toRecord } from '../registry/catalog/views.ts';
@@ -19,10 +19,10 @@ import { newRecord, toRecord } from '../registry/catalog/views.ts';
  * The second case tells the watcher that an instance left its selection.
  */
 export function concerns(event: RegistryEvent, filter: InstanceFilter): boolean {
-  const { type, instance, previous } = outlineOf(event);
+  const { type, instance, previous } = eventHeaderOf(event);
   const gone = type === 'deregistered' || type === 'expired';
-  if (gone ? matchesRemoved(event.previous ?? event.instance, filter) : matchesOutline(instance, filter)) return true;
-  return previous !== null && matchesOutline(previous, filter);
+  if (gone ? matchesRemoved(event.previous ?? event.instance, filter) : matchesHeader(instance, filter)) return true;
+  return previous !== null && matchesHeader(previous, filter);
 }
 
 const rowFilterOf = memoize(
@@ -31,10 +31,10 @@ const rowFilterOf = memoize(
 );
 
 /** Works like `matches`, but parses a registration only if the filter needs that. */
-export function matchesOutline(outline: Outline, filter: InstanceFilter): boolean {
-  const { registration } = outline;
-  if (!(registration instanceof PackedRegistration)) return matches(instanceOf(outline), filter);
-  return rowFilterOf(filter).matches(registration, outline);
+export function matchesHeader(header: InstanceHeader, filter: InstanceFilter): boolean {
+  const { registration } = header;
+  if (!(registration instanceof PackedRegistration)) return matches(instanceOf(header), filter);
+  return rowFilterOf(filter).matches(registration, header);
 }
 
 /** A removed instance has the status `down`, and counts as a leader if it led until its removal. */
@@ -57,7 +57,7 @@ export function topicsFor({ services, dependency, tags }: InstanceFilter): reado
 
 /** Returns the topics of an event, for the instance both before and after the change. */
 export function topicsOf(event: RegistryEvent): ReadonlySet<Topic> {
-  const { instance, previous } = outlineOf(event);
+  const { instance, previous } = eventHeaderOf(event);
   const { registration } = instance;
   const isSame = !previous || previous.registration === registration;
   const known = isSame ? knownTopics.get(registration.metadata) : undefined;
@@ -73,14 +73,14 @@ export type TopicKind = 'service' | 'tag' | 'dependency';
 
 /** Visits the service of an event first, and then its tags and dependencies, some of which may be visited twice. */
 export function visitTopics(event: RegistryEvent, visit: (kind: TopicKind, name: string) => void): void {
-  const { instance, previous } = outlineOf(event);
+  const { instance, previous } = eventHeaderOf(event);
   const { name, metadata } = instance.registration;
   visit('service', name);
   visitLists(metadata, visit);
   if (previous && previous.registration.metadata !== metadata) visitLists(previous.registration.metadata, visit);
 }
 
-function visitLists({ tags, dependencies }: MetadataOutline, visit: (kind: TopicKind, name: string) => void): void {
+function visitLists({ tags, dependencies }: MetadataHeader, visit: (kind: TopicKind, name: string) => void): void {
   if (tags) for (const tag of tags) visit('tag', tag);
   if (dependencies) for (const dependency of dependencies) visit('dependency', dependency);
 }
@@ -118,7 +118,7 @@ function watchedRecord({ type, revision, instance, previous }: RegistryEvent): W
 }
 
 /** Whether the records differ only in the status, the presumption, the revision and the last heartbeat. */
-export function isStatusOnly(instance: Outline, previous: Outline): boolean {
+export function isStatusOnly(instance: InstanceHeader, previous: InstanceHeader): boolean {
   return (
     instance.status !== previous.status &&
     instance.registration === previous.registration &&

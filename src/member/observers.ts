@@ -1,7 +1,7 @@
 import { eventsPerPage } from '../history/archive/archive-pages.ts';
 import { isLocalEvent } from '../history/local-events.ts';
 import type { Command, CommandResult, RegistryEvent } from '../model/machine.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import type { LockChange } from '../registry/locks/bare-leases.ts';
 import type { MemberContext } from './context/member-context.ts';
 import type { Parts } from './parts.ts';
@@ -81,7 +81,7 @@ export class Observers {
 
   #tellListeners(event: RegistryEvent): void {
     const { local, replacements, replica } = this.#parts;
-    const { type, instance, previous } = outlineOf(event);
+    const { type, instance, previous } = eventHeaderOf(event);
     // These parts follow registrations, and reading the instance of a change of status would parse it.
     if (type !== 'status') {
       local.applied(event);

@@ -6,7 +6,7 @@ import { adviceOf } from '../model/advice/findings.ts';
 import type { RegistryError } from '../model/errors.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import { CheckKeeper } from './checks/check-keeper.ts';
 import { logGuardedErrors } from './context/guarded-errors.ts';
@@ -168,7 +168,7 @@ export class Parts implements StateMachine {
   /** The parts that this method calls itself decide what enters the log, so their errors stop the member. */
   #notice(events: readonly RegistryEvent[]): void {
     for (const event of events) {
-      const { type, instance, previous } = outlineOf(event);
+      const { type, instance, previous } = eventHeaderOf(event);
       if (type === 'status') this.snapshots.statusChanged();
       else this.proposals.changed(event);
       if (previous?.leaseId === instance.leaseId) continue;

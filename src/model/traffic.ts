@@ -4,8 +4,8 @@
  */
 
 import type { CheckState, CheckStatus } from './checks/checks.ts';
+import type { InstanceHeader } from './instance-header.ts';
 import { isEngineSilent } from './nodes/engine-check.ts';
-import type { Outline } from './outline.ts';
 import type { InstanceRecord, Presumption } from './records.ts';
 
 /** An interface returns the instances with the lowest number that a service has. So 2 is a fallback for 1, and 3 for both. */
@@ -81,12 +81,12 @@ const standings: Readonly<Record<TrafficState, Standing>> = {
 };
 
 /** Classifies an instance or its record. A drain does not hide a failure. */
-export function standingOf(instance: Outline | InstanceRecord): Standing {
+export function standingOf(instance: InstanceHeader | InstanceRecord): Standing {
   const { health, drain } = conditionOfAny(instance);
   return standings[drain && !standings[health].hasFailed ? drain : health];
 }
 
-export function conditionOfAny(instance: Outline | InstanceRecord): Condition {
+export function conditionOfAny(instance: InstanceHeader | InstanceRecord): Condition {
   return 'registration' in instance ? conditionOf(instance) : conditionOfRecord(instance);
 }
 
@@ -121,7 +121,7 @@ function cellOf(state: TrafficState, through: TrafficInterface): Choice {
   return traffic[state].consul === 'passing' ? firstChoice : never;
 }
 
-export function conditionOf(instance: Outline): Condition {
+export function conditionOf(instance: InstanceHeader): Condition {
   const { status, presumed, checks, maintenance } = instance;
   const drain = !maintenance?.draining ? null : isInMaintenance(instance) ? 'maintenance' : 'draining';
   if (isTakenAsUp(instance)) {
@@ -139,12 +139,12 @@ export function isTakenAsUp({ status, presumed }: { status: string; presumed?: P
 }
 
 /** Returns whether an instance is taken as up and does not drain. */
-export function isServing(instance: Outline | InstanceRecord | null | undefined): boolean {
+export function isServing(instance: InstanceHeader | InstanceRecord | null | undefined): boolean {
   return !!instance && standingOf(instance).serves;
 }
 
 /** Works like `isServing`. It needs no registration, because a warning does not decide whether an instance serves. */
-export function servesInState(state: Pick<Outline, 'status' | 'presumed' | 'maintenance'>): boolean {
+export function servesInState(state: Pick<InstanceHeader, 'status' | 'presumed' | 'maintenance'>): boolean {
   return isTakenAsUp(state) && !state.maintenance?.draining;
 }
 
@@ -160,7 +160,7 @@ function runningState(
 }
 
 /** Returns whether an instance drains because of Consul's maintenance mode. Only such a drain has a `reason`. */
-export function isInMaintenance({ maintenance }: Outline): boolean {
+export function isInMaintenance({ maintenance }: InstanceHeader): boolean {
   return maintenance?.reason !== undefined;
 }
 
@@ -169,7 +169,7 @@ function isWarning(check: CheckResult): boolean {
 }
 
 /** Returns whether a check has never had a result, or none since it was critical before a restart of the cluster. */
-export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, presumed }: Outline): boolean {
+export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, presumed }: InstanceHeader): boolean {
   // The times alone would mislead if the wall clock has gone back during a restart of the cluster.
   return status === 'unknown' && (presumed === undefined || presumed === 'unhealthy') && sinceMs <= registeredAtMs;
 }

@@ -1,6 +1,6 @@
 import { type Check, type CheckResult, type CheckState, isProbed } from '../model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
 import type { Instance, Stamp } from '../model/machine.ts';
-import type { Outline, RegistrationOutline } from '../model/outline.ts';
 import type { Registration } from '../model/records.ts';
 import { conditionOf } from '../model/traffic.ts';
 
@@ -19,7 +19,7 @@ export function isExcused({ status, output }: CheckResult): boolean {
 }
 
 /** Returns the position of the registration's `ttl` check, which heartbeats keep passing, or -1 if it has none. */
-export function positionOfTtl({ checks = [] }: RegistrationOutline): number {
+export function positionOfTtl({ checks = [] }: RegistrationHeader): number {
   return checks.findIndex(({ type }) => type === 'ttl');
 }
 
@@ -60,7 +60,7 @@ export function firstStates(
  * @param keepsOutputs whether a check that had failed keeps its output, so that the reports can still name the cause
  */
 export function withoutResults(
-  { checks = [], registeredAtMs }: Outline,
+  { checks = [], registeredAtMs }: InstanceHeader,
   now: Moment,
   marksFailures: boolean,
   keepsOutputs: boolean,
@@ -76,7 +76,7 @@ export function withoutResults(
  * Marks each check without a result as never checked, as in `withoutResults`. Otherwise Consul's API would show only a
  * warning, and proxies such as Traefik use an instance with a warning. A critical result would end other sessions.
  */
-export function afterLostLock({ checks = [], registeredAtMs }: Outline, now: Moment): CheckState[] {
+export function afterLostLock({ checks = [], registeredAtMs }: InstanceHeader, now: Moment): CheckState[] {
   return checks.map((state) => {
     if (state.status !== 'unknown') return state;
     return { ...(isExcused(state) ? state : withResult(state, lockLost, now)), sinceMs: registeredAtMs };
@@ -97,7 +97,7 @@ function isSame(one: Check, other: Check): boolean {
  * unless the check is critical. The countdown starts anew when the instance registers again or the whole cluster
  * restarts.
  */
-export function removalByCheck({ registration, checks, leaseRenewedAtMs }: Outline, position: number): number {
+export function removalByCheck({ registration, checks, leaseRenewedAtMs }: InstanceHeader, position: number): number {
   const [check, state] = [registration.checks?.[position], checks?.[position]];
   if (!check || state?.status !== 'critical') return Number.POSITIVE_INFINITY;
   const ownMs = state.sinceLeaseMs + (check.remove_after ?? Number.POSITIVE_INFINITY) * 1_000;

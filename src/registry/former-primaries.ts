@@ -6,10 +6,10 @@
 
 import type { Sliced } from '../base/slices.ts';
 import { isProbed } from '../model/checks/checks.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
+import { wholeOf } from '../model/instance-header.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
-import type { Outline } from '../model/outline.ts';
-import { wholeOf } from '../model/outline.ts';
 import type { Registration } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
@@ -28,7 +28,7 @@ export function* findingFormerPrimaries(
 ): Sliced<ReadonlySet<number>> {
   // Only an unknown instance has a presumption, so on an ordinary day the expiry of a session needs no search.
   if (lostLocks.size === 0 || (!isColdStart && catalog.counts().unknown === 0)) return new Set();
-  const isDoubted = (instance: Outline): boolean => {
+  const isDoubted = (instance: InstanceHeader): boolean => {
     const { presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
     const registration = wholeOf(instance.registration);
@@ -37,7 +37,7 @@ export function* findingFormerPrimaries(
     const fromMs = leaseMs - unobservedMs(registration);
     return sessionNodesOf(registration).some((node) => lostLocks.isLostSince(node, instance, fromMs));
   };
-  const doubted: Outline[] = [];
+  const doubted: InstanceHeader[] = [];
   const served = new Set<string>();
   let count = 0;
   for (const instance of catalog.byService()) {
@@ -48,7 +48,7 @@ export function* findingFormerPrimaries(
   return new Set(doubted.filter((instance) => served.has(groupOf(instance))).map(({ leaseId }) => leaseId));
 }
 
-function groupOf({ registration: { name, metadata } }: Outline): string {
+function groupOf({ registration: { name, metadata } }: InstanceHeader): string {
   return `${name} ${electionOf(metadata.environment)}`;
 }
 

@@ -182,7 +182,7 @@ function assertDrains({ state, instances, assert }: Inspection): void {
   }
   for (const { name } of state.catalog.allServices())
     for (const tombstone of state.drainedTombstones(name))
-      assert(!state.catalog.outlineOf(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
+      assert(!state.catalog.headerOf(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
 }
 
 function assertRosters({ state, assert }: Inspection): void {

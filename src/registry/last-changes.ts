@@ -1,4 +1,4 @@
-import type { EventOutline } from '../model/outline.ts';
+import type { EventHeader } from '../model/instance-header.ts';
 
 /** The form in which a snapshot stores `LastChanges`. All numbers are revisions. */
 export interface StoredChanges {
@@ -54,7 +54,7 @@ export class LastChanges {
     revision,
     instance,
     serviceSize,
-  }: Pick<EventOutline, 'type' | 'revision' | 'instance' | 'serviceSize'>): void {
+  }: Pick<EventHeader, 'type' | 'revision' | 'instance' | 'serviceSize'>): void {
     if (type !== 'status') this.#registrations = revision;
     if (serviceSize === 0) this.#extinction = revision;
     const isRemoval = type === 'deregistered' || type === 'expired';

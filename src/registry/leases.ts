@@ -1,4 +1,4 @@
-import type { Outline } from '../model/outline.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import { isTakenAsUp } from '../model/traffic.ts';
 import { positionOfTtl, removalByCheck } from './check-states.ts';
 import { type BareLease, isRenewable } from './locks/bare-leases.ts';
@@ -19,7 +19,7 @@ export interface Deadline {
 }
 
 /** Returns what happens to an instance next if no heartbeat arrives, and when it happens. */
-export function deadline(instance: Outline): Deadline {
+export function deadline(instance: InstanceHeader): Deadline {
   const { leaseRenewedAtMs, lastHeartbeatIndex: heartbeatIndex } = instance;
   const { unhealthy_after, remove_after } = instance.registration.ttl;
   const leastMs = unhealthy_after * 1_000;

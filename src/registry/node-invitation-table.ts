@@ -66,7 +66,7 @@ export class NodeInvitationTable {
   /** A silent node counts too, because it may only be rebooting. The copies of a source belong to no node. */
   #ownsAnything(node: string): boolean {
     for (const service of this.#catalog.allServices()) {
-      for (const instance of service.outlines()) if (instance.registration.owningNode === node) return true;
+      for (const instance of service.headers()) if (instance.registration.owningNode === node) return true;
     }
     return this.#sessions.all().some((session) => owningNodeOfSession(session) === node);
   }

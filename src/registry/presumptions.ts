@@ -6,8 +6,8 @@
  */
 
 import type { CheckState } from '../model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
 import { isEngineSilent } from '../model/nodes/engine-check.ts';
-import type { Outline, RegistrationOutline } from '../model/outline.ts';
 import type { Presumption } from '../model/records.ts';
 import { conditionOf, isUnchecked } from '../model/traffic.ts';
 import { isExcused } from './check-states.ts';
@@ -16,7 +16,7 @@ import { isExcused } from './check-states.ts';
  * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.
  * @param coversChecks whether the cluster has `failedChecksLevel`
  */
-export function presumptionOf(instance: Outline, coversChecks = false): Presumption | undefined {
+export function presumptionOf(instance: InstanceHeader, coversChecks = false): Presumption | undefined {
   const { health } = conditionOf(instance);
   // Members of earlier levels take a silent container engine for an ordinary warning.
   if (!coversChecks && health === 'presumed' && instance.checks?.some(isEngineSilent)) return 'warning';
@@ -25,15 +25,15 @@ export function presumptionOf(instance: Outline, coversChecks = false): Presumpt
 }
 
 /** Returns whether an instance is as a mass silence leaves it: presumed, and without a leadership or a session. */
-export function isSpared({ presumed, checks, leaderToken }: Outline): boolean {
+export function isSpared({ presumed, checks, leaderToken }: InstanceHeader): boolean {
   return presumed !== undefined && leaderToken === undefined && (checks?.some(isExcused) ?? true);
 }
 
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */
-export function withPresumption<Known extends RegistrationOutline>(
-  instance: Outline<Known>,
+export function withPresumption<Known extends RegistrationHeader>(
+  instance: InstanceHeader<Known>,
   presumption: Presumption | undefined,
-): Outline<Known> {
+): InstanceHeader<Known> {
   const presumed = instance.status === 'unknown' ? presumption : undefined;
   if (presumed === instance.presumed) return instance;
   // A spread that adds a field would give each instance its own hidden class in V8, which slows all code that reads them.
@@ -47,7 +47,10 @@ export function withPresumption<Known extends RegistrationOutline>(
  * result is still as the cold start left it. So it ends when a member reports that the result of a probe is overdue, and
  * when a registration adds a check. A failure is presumed until each check that had failed has a result.
  */
-export function presumptionWith(before: Outline | undefined, states: readonly CheckState[]): Presumption | undefined {
+export function presumptionWith(
+  before: InstanceHeader | undefined,
+  states: readonly CheckState[],
+): Presumption | undefined {
   if (!before?.presumed) return undefined;
   if (before.presumed === 'unhealthy' && before.checks)
     return states.some((state) => isUnchecked(state, before)) ? 'unhealthy' : undefined;

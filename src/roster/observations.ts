@@ -3,13 +3,13 @@
 import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import { addressOf, siteOf } from '../model/drains/addresses.ts';
 import { minUpOf } from '../model/drains/min-up.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import { claimOf } from '../model/nodes/name-claims.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
-import type { Outline } from '../model/outline.ts';
 import type { Environment } from '../model/records.ts';
 import { conditionOf, isServing, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { Failure, Fate } from '../model/verdict.ts';
@@ -55,7 +55,7 @@ export function isLoss({ type, reason }: RegistryEvent): boolean {
 }
 
 /** Returns whether the source of an instance reports that it drains, as Kubernetes does for a pod that terminates. */
-export function isTerminating({ registration: { reported } }: Outline): boolean {
+export function isTerminating({ registration: { reported } }: InstanceHeader): boolean {
   return reported?.draining === true && !reported.maintenance;
 }
 

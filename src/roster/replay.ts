@@ -1,14 +1,14 @@
 import type { ReportGuard } from '../base/report-guard.ts';
 import { type Sliced, slice } from '../base/slices.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import type { Outline } from '../model/outline.ts';
 import { isRemoval } from './observations.ts';
 import type { Vacancy } from './roster.ts';
 import { type ListedOf, Rosters } from './rosters.ts';
 
 /** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
 export class Replay {
-  readonly #listed = new Map<string, Map<string, Outline>>();
+  readonly #listed = new Map<string, Map<string, InstanceHeader>>();
   readonly rosters: Rosters;
 
   constructor(guard?: ReportGuard) {
@@ -16,8 +16,8 @@ export class Replay {
   }
 
   /** @param initial the instances that the service had before its first event */
-  *beginning(service: string, initial: Iterable<Outline>, atMs: number): Sliced<void> {
-    const listed = new Map<string, Outline>();
+  *beginning(service: string, initial: Iterable<InstanceHeader>, atMs: number): Sliced<void> {
+    const listed = new Map<string, InstanceHeader>();
     for (const instance of initial) {
       if (slice.isOver()) yield;
       listed.set(instance.registration.id, instance);
@@ -41,7 +41,7 @@ export class Replay {
  * @param events the latest local events before the state that `listedOf` shows, with the oldest first
  */
 export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf, guard: ReportGuard): Sliced<Rosters> {
-  const initial = new Map<string, Map<string, Outline>>();
+  const initial = new Map<string, Map<string, InstanceHeader>>();
   for (const { instance, previous } of events.toReversed()) {
     if (slice.isOver()) yield;
     const { name, id } = instance.registration;

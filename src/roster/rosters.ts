@@ -1,9 +1,9 @@
 import { ReportGuard } from '../base/report-guard.ts';
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
-import { siteOfOutline } from '../model/drains/addresses.ts';
+import { siteOfHeader } from '../model/drains/addresses.ts';
+import { type EventHeader, type InstanceHeader, wholeOf } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent, RosterPart } from '../model/machine.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
-import { type EventOutline, type Outline, wholeOf } from '../model/outline.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import { isFlapping } from './crash-loops.ts';
@@ -18,7 +18,7 @@ import { ServingSites } from './serving-sites.ts';
 import { addLine, parseRosterLine, type RosterLine, sortUnclaimed } from './stored-rosters.ts';
 
 /** Returns the local instances of a service, as they are directly after the latest event. */
-export type ListedOf = (service: string) => Iterable<Outline>;
+export type ListedOf = (service: string) => Iterable<InstanceHeader>;
 
 export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices' | 'notableServices'>;
 
@@ -78,30 +78,30 @@ export class Rosters {
 
   /**
    * Takes the event of a local instance.
-   * @param outline the same event. If it is given, a recovery parses no registration
+   * @param header the same event. If it is given, a recovery parses no registration
    * @returns the vacancy that the event has closed
    */
-  take(event: RegistryEvent, outline: EventOutline = event): Vacancy | undefined {
+  take(event: RegistryEvent, header: EventHeader = event): Vacancy | undefined {
     let service: string | undefined;
     try {
-      if (!concernsRosters(outline)) return undefined;
-      service = outline.instance.registration.name;
+      if (!concernsRosters(header)) return undefined;
+      service = header.instance.registration.name;
       // The name alone decides, because an update can turn the instance of a node into an ordinary one, and back.
       if (standsForNodes(service)) return void this.#boot(bootedHostsOf(event), event.atMs);
-      return this.#failed.has(service) ? undefined : this.#take(event, outline);
+      return this.#failed.has(service) ? undefined : this.#take(event, header);
     } catch (error) {
       return void this.#fail(service, error);
     }
   }
 
-  #take(event: RegistryEvent, outline: EventOutline): Vacancy | undefined {
-    const hasServed = isServing(outline.previous);
-    const serves = !isRemoval(outline) && isServing(outline.instance);
-    const staysInRoster = !outline.previous || environmentOf(outline.previous) === environmentOf(outline.instance);
-    if (serves && !hasServed && staysInRoster) return this.#arrive(outline);
+  #take(event: RegistryEvent, header: EventHeader): Vacancy | undefined {
+    const hasServed = isServing(header.previous);
+    const serves = !isRemoval(header) && isServing(header.instance);
+    const staysInRoster = !header.previous || environmentOf(header.previous) === environmentOf(header.instance);
+    if (serves && !hasServed && staysInRoster) return this.#arrive(header);
     const { instance, previous, atMs } = event;
     const { name, id } = instance.registration;
-    this.#sites.get(name)?.set(id, serves ? shortSite(siteOfOutline(instance)) : undefined);
+    this.#sites.get(name)?.set(id, serves ? shortSite(siteOfHeader(instance)) : undefined);
     if (previous && !staysInRoster) {
       // The minimum moves with its instance.
       const seen = {
@@ -117,7 +117,7 @@ export class Rosters {
     return this.#tell(roster, { type: 'absence', atMs, seen: observationOf(event), hasServed });
   }
 
-  #arrive(event: EventOutline): Vacancy | undefined {
+  #arrive(event: EventHeader): Vacancy | undefined {
     const { instance, atMs } = event;
     const { registration, registeredAtMs } = instance;
     const { name, id, version, checks, source } = registration;
@@ -203,7 +203,7 @@ export class Rosters {
     }
   }
 
-  #seed(roster: Roster, instance: Outline, nowMs: number): void {
+  #seed(roster: Roster, instance: InstanceHeader, nowMs: number): void {
     if (isServing(instance)) {
       if (roster.serving++ === 0 || instance.registeredAtMs < roster.servingSinceMs)
         roster.servingSinceMs = instance.registeredAtMs;
@@ -307,7 +307,7 @@ export class Rosters {
     yield* this.restoring(lines, services, nowMs);
   }
 
-  #rosterOf(instance: Outline): Roster {
+  #rosterOf(instance: InstanceHeader): Roster {
     return this.#table.ensure(instance.registration.name, environmentOf(instance));
   }
 
@@ -353,17 +353,17 @@ export class Rosters {
 }
 
 /** A restart of the registry gives every instance two events that change no roster. */
-export function concernsRosters({ type, instance, previous }: EventOutline): boolean {
+export function concernsRosters({ type, instance, previous }: EventHeader): boolean {
   if (type !== 'status' || !previous) return true;
   return !isTakenAsUp(previous) || !isTakenAsUp(instance) || previous.maintenance !== instance.maintenance;
 }
 
 /** A whole fleet can recover at once. The roster already has the site of each instance that has not changed since it failed. */
-function findSite(roster: Roster, { instance, previous }: EventOutline): string | undefined {
+function findSite(roster: Roster, { instance, previous }: EventHeader): string | undefined {
   const { id } = instance.registration;
   const known = (roster.vacancies.get(id) ?? roster.notes.get(id))?.of;
   const isCurrent = known && known.revision === previous?.revision && previous.registration === instance.registration;
-  return isCurrent ? known.site : shortSite(siteOfOutline(instance));
+  return isCurrent ? known.site : shortSite(siteOfHeader(instance));
 }
 
 /** A spread would miss the fields of an event that are getters. */
@@ -380,6 +380,6 @@ function isFinishedJob({ serving, isLongRunning, last, starters, notes, failureS
   return vacancies.all().every(({ kind, of }) => kind === 'planned' && of.fate === 'stopped');
 }
 
-function environmentOf({ registration }: Outline): Environment {
+function environmentOf({ registration }: InstanceHeader): Environment {
   return registration.metadata.environment ?? assumedEnvironment;
 }

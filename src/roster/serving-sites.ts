@@ -1,5 +1,5 @@
-import { siteOfOutline } from '../model/drains/addresses.ts';
-import type { Outline } from '../model/outline.ts';
+import { siteOfHeader } from '../model/drains/addresses.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import { isServing } from '../model/traffic.ts';
 import { shortSite } from './footprint.ts';
 import type { Occupant } from './places.ts';
@@ -9,9 +9,9 @@ export class ServingSites {
   readonly #siteOfId = new Map<string, string>();
   readonly #counts = new Map<string, number>();
 
-  constructor(listed: Iterable<Outline>) {
+  constructor(listed: Iterable<InstanceHeader>) {
     for (const instance of listed)
-      if (isServing(instance)) this.set(instance.registration.id, shortSite(siteOfOutline(instance)));
+      if (isServing(instance)) this.set(instance.registration.id, shortSite(siteOfHeader(instance)));
   }
 
   hasOtherThan({ id, site = '' }: Occupant): boolean {

@@ -1,8 +1,8 @@
 import { type Sliced, slice, sorting } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import type { Outline } from '../model/outline.ts';
 import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -113,8 +113,8 @@ export class FailedRegions {
 function* failuresOf(
   service: ListedService | undefined,
   expired: readonly RegistryEvent[],
-): Iterable<readonly [Instance, FailureKind] | readonly [Outline, null]> {
+): Iterable<readonly [Instance, FailureKind] | readonly [InstanceHeader, null]> {
   for (const { instance } of expired) yield [instance, 'expired'];
   if (!service?.counts.unhealthy) return;
-  for (const row of service.outlines()) yield row.status === 'unhealthy' ? [instanceOf(row), 'unhealthy'] : [row, null];
+  for (const row of service.headers()) yield row.status === 'unhealthy' ? [instanceOf(row), 'unhealthy'] : [row, null];
 }

@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { isTakenAsUp } from '../model/traffic.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { unhealthySince } from '../roster/failures.ts';
 
@@ -18,7 +18,7 @@ export function* findingFailuresBeforeRestart(
   const sinceMs = new Map<number, number>();
   const recovered = new Set<number>();
   for (const event of history.ofService(service)) {
-    const { instance, previous, atMs } = outlineOf(event);
+    const { instance, previous, atMs } = eventHeaderOf(event);
     if (slice.isOver()) yield;
     const hasFailed = !isTakenAsUp(instance) && (previous === null || isTakenAsUp(previous));
     if (instance.registration.source && hasFailed && !sinceMs.has(instance.leaseId))

@@ -4,10 +4,10 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import { clashText } from '../model/consul/spellings.ts';
 import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
+import { wholeOf } from '../model/instance-header.ts';
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
-import { wholeOf } from '../model/outline.ts';
 import type { Overview, ServiceNote } from '../model/overview.ts';
 import { assumedEnvironment } from '../model/records.ts';
 import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../model/verdict.ts';
@@ -78,7 +78,7 @@ export class Mentions {
   *addingDrains(listed: ListedService): Sliced<void> {
     // Nodes and members have reports of their own.
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
-    for (const { registration, maintenance } of listed.outlines()) {
+    for (const { registration, maintenance } of listed.headers()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
       if (isOwn) this.#drained.take({ registration: wholeOf(registration), maintenance });
       if (slice.isOver()) yield;

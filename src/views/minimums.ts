@@ -18,7 +18,7 @@ export function* describingMinimum(
   const { min_up: minimum, counting = verdict.serving, environment } = verdict;
   if (!minimum || counting > minimum) return undefined;
   let size = 0;
-  for (const instance of service?.outlines() ?? []) {
+  for (const instance of service?.headers() ?? []) {
     if (environmentOf(instance) === (environment ?? assumedEnvironment) && ++size > minimum) break;
     if (slice.isOver()) yield;
   }

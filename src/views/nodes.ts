@@ -7,6 +7,7 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
 import { keyOfNode } from '../model/compat.ts';
+import { wholeOf } from '../model/instance-header.ts';
 import type { Instance } from '../model/machine.ts';
 import type { NodeProblem } from '../model/nodes/node-problems.ts';
 import {
@@ -18,7 +19,6 @@ import {
   standsForNodes,
 } from '../model/nodes/nodes.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../model/nodes/refused-services.ts';
-import { wholeOf } from '../model/outline.ts';
 import type { Overview } from '../model/overview.ts';
 import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
@@ -186,7 +186,7 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
   const counts = new Map<string, number>();
   for (const service of [...catalog.unhealthy]) {
     const nodes = new Set<string>();
-    for (const instance of standsForNodes(service.name) ? [] : service.outlines()) {
+    for (const instance of standsForNodes(service.name) ? [] : service.headers()) {
       if (slice.isOver()) yield;
       const node = instance.status === 'unhealthy' ? nodeNameOf(wholeOf(instance.registration)) : undefined;
       if (node !== undefined) nodes.add(node);

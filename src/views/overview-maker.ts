@@ -452,7 +452,7 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
     flapping: [...flapping],
   };
   return {
-    instances: service?.sortedOutlines(true) ?? [],
+    instances: service?.sortedHeaders(true) ?? [],
     failed: failed[kind],
     sinceMs: failures.sinceMs,
     last,

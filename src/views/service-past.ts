@@ -2,13 +2,13 @@
 
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import type { Outline } from '../model/outline.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import { isInEnvironment } from '../model/selector/selector.ts';
 import { isServing } from '../model/traffic.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
@@ -67,8 +67,8 @@ export function* findingUpHistory(
 
 /** @param environment if given, only instances in this environment count */
 function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
-  const { instance, previous } = outlineOf(event);
-  const serves = (each: Outline | null): boolean =>
+  const { instance, previous } = eventHeaderOf(event);
+  const serves = (each: InstanceHeader | null): boolean =>
     !!each && isServing(each) && isInEnvironment(each.registration.metadata, environment);
   return Number(!isRemoval(event) && serves(instance)) - Number(serves(previous));
 }

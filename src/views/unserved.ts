@@ -1,10 +1,10 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
+import { wholeOf } from '../model/instance-header.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import type { Outline } from '../model/outline.ts';
-import { wholeOf } from '../model/outline.ts';
 import type { Unserved } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import {
@@ -29,7 +29,7 @@ const always = () => true;
  * Whether an interface can return an instance at all. A service without any such instance, for example a command, is not
  * missing at that interface.
  */
-const canList: Readonly<Record<TrafficInterface, (instance: Outline) => boolean>> = {
+const canList: Readonly<Record<TrafficInterface, (instance: InstanceHeader) => boolean>> = {
   clients: always,
   dns: hasPort,
   xds: ({ registration }) => xdsEndpointOf(wholeOf(registration).interfaces) !== null,
@@ -38,7 +38,7 @@ const canList: Readonly<Record<TrafficInterface, (instance: Outline) => boolean>
   mcp: always,
 };
 
-type IsIncluded = (instance: Outline) => boolean;
+type IsIncluded = (instance: InstanceHeader) => boolean;
 
 /** Finds the interfaces, and the lookups of a leader, that return none of a service's instances in an environment. */
 export function* findingUnserved(
@@ -53,7 +53,7 @@ export function* findingUnserved(
 }
 
 /** Returns whether this instance alone gives every interface something to return. @param size that of its service */
-export function isReturnedEverywhere(instance: Outline, size: number): boolean {
+export function isReturnedEverywhere(instance: InstanceHeader, size: number): boolean {
   const { drain, health } = conditionOf(instance);
   return !drain && traffic[health].consul === 'passing' && (size === 1 || hasPort(instance));
 }
@@ -62,7 +62,7 @@ function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unse
   const states = new Set<TrafficState>();
   let lacking = trafficInterfaces;
   const applicable = new Set<TrafficInterface>();
-  for (const instance of service.outlines()) {
+  for (const instance of service.headers()) {
     if (slice.isOver()) yield;
     if (!isIncluded(instance)) continue;
     if (isReturnedEverywhere(instance, service.size)) return null;
@@ -86,7 +86,7 @@ function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): S
   const obstacles = new Map<string, Set<TrafficState>>();
   const elections = new Map<string, string>();
   const served = new Set<string | undefined>();
-  for (const instance of service.outlines()) {
+  for (const instance of service.headers()) {
     if (instance.registration.candidate && isIncluded(instance)) {
       const { environment } = instance.registration.metadata;
       const lookup = leaderLookupOf(environment);
@@ -127,7 +127,7 @@ function inElectionOf(environment: Environment | undefined): IsIncluded {
   return ({ registration }) => electionOf(registration.metadata.environment) === electionOf(environment);
 }
 
-function hasPort({ registration }: Outline): boolean {
+function hasPort({ registration }: InstanceHeader): boolean {
   const { compat, interfaces } = wholeOf(registration);
   return compat !== undefined || endpointsOf(interfaces).length > 0;
 }

@@ -13,7 +13,7 @@ const [request = '', numbers, texts, profile = ''] = [...page.matchAll(/^```\w+\
 function register(machine: MachineDriver, body: unknown): Row {
   const registration = parseRegistration(body, defaultTtlPolicy, (name) => name);
   machine.apply({ type: 'register', registration, validateDependencies: false });
-  const row = machine.state.catalog.outlineOf(registration.name, registration.id);
+  const row = machine.state.catalog.headerOf(registration.name, registration.id);
   if (!row) throw new Error('The registration was refused.');
   return row;
 }

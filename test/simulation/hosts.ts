@@ -5,8 +5,8 @@ import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/b
 import { Member } from '../../src/member/member.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
 import { RegistryError } from '../../src/model/errors.ts';
+import { wholeOf } from '../../src/model/instance-header.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
-import { wholeOf } from '../../src/model/outline.ts';
 import type { Registration } from '../../src/model/records.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';

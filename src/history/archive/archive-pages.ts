@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Level } from 'level';
 import { checksum } from '../../codec/checksum.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { outlineOf } from '../../registry/catalog/packed-events.ts';
-import { memoryOfOutline } from '../../registry/catalog/packed-registration.ts';
+import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
+import { memoryOfHeader } from '../../registry/catalog/packed-registration.ts';
 import { encodeIndexRow } from '../event-index.ts';
 import { encodePage } from '../event-page.ts';
 
@@ -100,10 +100,10 @@ export function memoryOfEvents(events: Events): number {
 }
 
 function memoryOfEvent(event: RegistryEvent): number {
-  const { instance, previous } = outlineOf(event);
+  const { instance, previous } = eventHeaderOf(event);
   return (
-    memoryOfOutline(instance.registration) +
-    (previous && previous !== instance ? memoryOfOutline(previous.registration) : 0)
+    memoryOfHeader(instance.registration) +
+    (previous && previous !== instance ? memoryOfHeader(previous.registration) : 0)
   );
 }
 

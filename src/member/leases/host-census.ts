@@ -1,8 +1,8 @@
 /** Counts the hosts whose heartbeats are overdue, and the hosts whose heartbeats still arrive. */
 
 import { needsHeartbeats } from '../../model/checks/checks.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { membersService } from '../../model/members-service.ts';
-import type { Outline } from '../../model/outline.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRenewed } from './lease-extension.ts';
@@ -44,7 +44,7 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
   const laterMs = state.massSilence?.lasts ? state.massSilence.fromLeaseMs + togetherMs : Number.POSITIVE_INFINITY;
   const heardLater = new Set<string>();
   let count = 0;
-  for (const instance of state.catalog.outlines()) {
+  for (const instance of state.catalog.headers()) {
     if (++count % instancesPerStep === 0) yield;
     const host = isSender(instance, state) ? instance.registration.host : undefined;
     if (host === undefined) continue;
@@ -69,7 +69,7 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
 /** Spares a large registry the census after each single death. It returns false if under a tenth of its senders are overdue. */
 export function* suspectingSilence(state: RegistryState, nowMs: number): Generator<void, boolean> {
   let [count, senders, overdue] = [0, 0, 0];
-  for (const instance of state.catalog.outlines()) {
+  for (const instance of state.catalog.headers()) {
     if (++count % (10 * instancesPerStep) === 0) yield;
     if (!isSender(instance, state)) continue;
     senders++;
@@ -79,13 +79,13 @@ export function* suspectingSilence(state: RegistryState, nowMs: number): Generat
 }
 
 /** The heartbeats of the members' own instances cross no network, so they prove nothing. */
-function isSender(instance: Outline, { position }: RegistryState): boolean {
+function isSender(instance: InstanceHeader, { position }: RegistryState): boolean {
   const { registration, lastHeartbeatMs } = instance;
   if (!needsHeartbeats(registration) || registration.source || registration.name === membersService) return false;
   if (isTakenAsUp(instance) || isRenewed(instance)) return true;
   return position.wallMs - lastHeartbeatMs < registration.ttl.unhealthy_after * 1_000 + togetherMs;
 }
 
-function dueMsOf({ leaseRenewedAtMs, registration: { ttl } }: Outline): number {
+function dueMsOf({ leaseRenewedAtMs, registration: { ttl } }: InstanceHeader): number {
   return leaseRenewedAtMs + Math.min(overdueIntervals * ttl.heartbeat_interval, ttl.unhealthy_after) * 1_000;
 }

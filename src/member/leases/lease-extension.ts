@@ -1,6 +1,6 @@
 import type { DelayedLease } from '../../model/gateway.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { slackMs } from '../../model/leases/heartbeat-delays.ts';
-import type { Outline } from '../../model/outline.ts';
 import { positionOfTtl } from '../../registry/check-states.ts';
 import { deadline } from '../../registry/leases.ts';
 
@@ -18,7 +18,7 @@ export interface Extension {
  * `up`.
  * @param leaseMs the current time on the lease clock
  */
-export function extensionOf(instance: Outline | undefined, delayed: DelayedLease, leaseMs: number): Extension {
+export function extensionOf(instance: InstanceHeader | undefined, delayed: DelayedLease, leaseMs: number): Extension {
   const next = instance && isRenewed(instance) ? deadline(instance) : undefined;
   if (!instance || next?.to !== 'unhealthy' || delayed.silent_ms >= next.leastMs)
     return { renews: false, askAgainMs: 0 };
@@ -32,6 +32,6 @@ export function extensionOf(instance: Outline | undefined, delayed: DelayedLease
 }
 
 /** Returns whether the heartbeats of an instance are known to arrive. After a restart of the cluster, they are not. */
-export function isRenewed({ status, checks, registration }: Outline): boolean {
+export function isRenewed({ status, checks, registration }: InstanceHeader): boolean {
   return checks ? checks[positionOfTtl(registration)]?.status === 'passing' : status === 'up';
 }

@@ -19,8 +19,8 @@
  * more frequent than expiries. When the timer fires, the leader checks whether the lease was renewed meanwhile.
  */
 
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Command, ExpiryItem } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { RaftStatus } from '../../raft/types.ts';
 import { maxCommandBytes } from '../../registry/commands.ts';
 import { type Deadline, deadline, deadlineOfBare } from '../../registry/leases.ts';
@@ -67,7 +67,7 @@ interface Leadership {
    * Iterates over the instances whose leases are not in the wheel yet, in the order of registration; `null` when it is
    * done.
    */
-  inherited: Iterator<Outline> | null;
+  inherited: Iterator<InstanceHeader> | null;
   /** Does the same for the leases without an instance. */
   inheritedBare: Iterator<BareLease> | null;
   nowMs: number;
@@ -117,7 +117,7 @@ export class LeaseKeeper {
   }
 
   /** Schedules a new lease. Every listed lease is in the wheel exactly once; renewals do not move it. */
-  registered(instance: Outline): void {
+  registered(instance: InstanceHeader): void {
     if (instance.registration.source) return;
     if (this.#leadership?.inherited === null) schedule(this.#leadership, instance.leaseId, deadline(instance));
   }
@@ -190,7 +190,7 @@ export class LeaseKeeper {
 
   #begin(term: number, state: RegistryState): Leadership {
     const nowMs = state.position.leaseMs;
-    const inherited = state.catalog.outlines()[Symbol.iterator]();
+    const inherited = state.catalog.headers()[Symbol.iterator]();
     const wheel = new DeadlineWheel(nowMs);
     const { massSilenceGraceSeconds = 0 } = this.#context.settings;
     const leadership: Leadership = {
@@ -255,7 +255,7 @@ function fateOf(
   leaseId: number,
   due: Deadline,
 ): Fate | 'removed' {
-  const instance = state.catalog.outlineOfLease(leaseId);
+  const instance = state.catalog.headerOfLease(leaseId);
   return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }
 
@@ -277,7 +277,7 @@ const bareDeadline = (lease: BareLease): Deadline => deadlineOfBare(lease, maxTi
 
 /** Returns `undefined` if the lease has ended. */
 function deadlineIn(state: RegistryState, leaseId: number): Deadline | undefined {
-  const instance = state.catalog.outlineOfLease(leaseId);
+  const instance = state.catalog.headerOfLease(leaseId);
   if (instance) return deadline(instance);
   const lease = state.bareLeases.get(leaseId);
   return lease && bareDeadline(lease);

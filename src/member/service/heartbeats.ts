@@ -3,9 +3,9 @@ import { crossingOf, isWithin, outsideEnvironments } from '../../model/access/en
 import { crossingTo, owningNodeOf, refusalOutsideNode } from '../../model/access/node-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { harmlessDelayMs, mayWaitForPace } from '../../model/leases/heartbeat-delays.ts';
 import type { Instance, RenewedLease } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
@@ -85,7 +85,7 @@ export class Heartbeats {
     const renewing: number[] = [];
     const waitsMs = leases.map((lease) => {
       const leaseId = this.#leaseOf(lease, options);
-      const instance = leaseId === null ? undefined : catalog.outlineOfLease(leaseId);
+      const instance = leaseId === null ? undefined : catalog.headerOfLease(leaseId);
       const { renews, askAgainMs } = extensionOf(instance, lease, position.leaseMs);
       if (instance && renews) renewing.push(instance.leaseId);
       return askAgainMs;
@@ -152,7 +152,7 @@ export class Heartbeats {
     const known = found.filter((leaseId) => leaseId !== null);
     if (known.length === 0) return beats;
     const { catalog } = this.#state();
-    const outdated = new Set(known.filter((leaseId) => awaitsItsAgent(catalog.outlineOfLease(leaseId))));
+    const outdated = new Set(known.filter((leaseId) => awaitsItsAgent(catalog.headerOfLease(leaseId))));
     const renewed = await this.#renewInLog(known, options);
     const open: Beat[] = [];
     let next = 0;
@@ -206,7 +206,7 @@ export class Heartbeats {
     let { sender } = options;
     for (const leaseId of leaseIds) {
       this.#scheduler.backlog.renewed(leaseId, client);
-      const instance = catalog.outlineOfLease(leaseId);
+      const instance = catalog.headerOfLease(leaseId);
       const ttl = instance?.registration.ttl;
       if (!instance || !mayWait(instance, position.leaseMs)) sender = undefined;
       harmlessMs = Math.min(harmlessMs, ttl ? harmlessDelayMs(ttl) : 0);
@@ -220,7 +220,7 @@ export class Heartbeats {
    * kind of renewal finds its lease here, so this is where heartbeats meet the boundaries of environments and nodes.
    */
   #leaseOf({ name, id, lease_id }: HeartbeatTarget, { environments, onNode }: ServedOptions): number | null {
-    const instance = this.#state().catalog.outlineOf(name, id);
+    const instance = this.#state().catalog.headerOf(name, id);
     if (!instance) return null;
     const { leaseId, registration: listed } = instance;
     if (environments && !isWithin(environments, listed)) return null;
@@ -278,7 +278,7 @@ export class Heartbeats {
  * The heartbeat of an unhealthy instance does not wait for the pace, because readers wait for the change. An `unknown`
  * instance does wait: after a restart all instances are `unknown`, and the members need the pace most.
  */
-function mayWait(instance: Outline, leaseMs: number): boolean {
+function mayWait(instance: InstanceHeader, leaseMs: number): boolean {
   const isRoutine = instance.status === 'unknown' || isRenewed(instance);
   return isRoutine && mayWaitForPace(instance.registration.ttl, leaseMs - instance.leaseRenewedAtMs);
 }

@@ -302,7 +302,7 @@ export class LocalReads {
     // Any caller can invent names, so only those of listed instances are kept. They are taken from the catalog, because
     // a part of a URL keeps the whole URL in memory. Nothing is parsed, because an overloaded member refuses thousands.
     const { name, id } = refusal;
-    const named = name === '' ? { name: '', id: '' } : state.catalog.outlineOf(name, id)?.registration;
+    const named = name === '' ? { name: '', id: '' } : state.catalog.headerOf(name, id)?.registration;
     if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, facilities.clock.wallMs());
   }
 

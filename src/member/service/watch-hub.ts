@@ -7,7 +7,7 @@ import { type Topic, topicsOf } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import type { InstanceFilter, ServedOptions, Watcher } from '../../model/service.ts';
-import { outlineOf } from '../../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
 import { namedRegionOf } from './regions/region-filters.ts';
 import { Watch } from './watch.ts';
 
@@ -200,7 +200,7 @@ export class WatchHub {
   }
 
   #isUrgent(event: RegistryEvent): boolean {
-    const { instance, previous } = outlineOf(event);
+    const { instance, previous } = eventHeaderOf(event);
     if (previous?.status !== 'unknown' || instance.status !== 'up' || this.#watches.size === 0) return true;
     if (this.#recoveries === 0) this.#scheduler.inSlicesAfter(gatherMs, this.#endingPeriod());
     return ++this.#recoveries <= promptRecoveries;

@@ -1,5 +1,5 @@
 import { RegistryError } from '../errors.ts';
-import type { RegistrationOutline } from '../outline.ts';
+import type { RegistrationHeader } from '../instance-header.ts';
 import type { InstanceKey } from '../service.ts';
 
 /** How a write would cross the boundary of its caller's environments. */
@@ -10,7 +10,7 @@ export interface Crossing {
   readonly environment: string | null;
 }
 
-type Placed = Pick<RegistrationOutline, 'metadata'>;
+type Placed = Pick<RegistrationHeader, 'metadata'>;
 
 /** An instance without an environment is outside every list. */
 export function isWithin(environments: readonly string[], { metadata: { environment } }: Placed): boolean {

@@ -4,10 +4,10 @@ import { isLoopback } from '../../base/loopback.ts';
 import { owningNodeOf } from '../access/node-limits.ts';
 import { needsHeartbeats } from '../checks/checks.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
+import { type InstanceHeader, wholeOf } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
 import { holdersOf } from '../maintenance.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
-import { type Outline, wholeOf } from '../outline.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
@@ -34,7 +34,7 @@ export function siteOf(instance: Located): string | undefined {
 }
 
 /** Works like `siteOf`. Use it in a loop over a service, because it parses only what it needs. */
-export function siteOfOutline({ registration }: Outline): string | undefined {
+export function siteOfHeader({ registration }: InstanceHeader): string | undefined {
   return siteOf(registration.locate?.() ?? wholeOf(registration));
 }
 

@@ -4,18 +4,18 @@
  */
 
 import { meantByName } from '../consul/spellings.ts';
+import type { InstanceHeader } from '../instance-header.ts';
+import { type RegistrationHeader, wholeOf } from '../instance-header.ts';
 import { instanceLabel } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
-import type { Outline } from '../outline.ts';
-import { type RegistrationOutline, wholeOf } from '../outline.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
 
-/** An outline without `consul_name` counts as spelled like its native name. */
-export type SpelledOutline = Outline & Pick<InstanceRecord, 'consul_name'>;
+/** A header without `consul_name` counts as spelled like its native name. */
+export type SpelledHeader = InstanceHeader & Pick<InstanceRecord, 'consul_name'>;
 
-export type AnyInstance = SpelledOutline | InstanceRecord;
+export type AnyInstance = SpelledHeader | InstanceRecord;
 
 export { maxMinUp, minUpOf } from './min-up.ts';
 
@@ -188,7 +188,7 @@ export function countOf(
   };
 }
 
-function registrationOf(instance: AnyInstance): RegistrationOutline {
+function registrationOf(instance: AnyInstance): RegistrationHeader {
   return 'registration' in instance ? instance.registration : instance;
 }
 
@@ -212,7 +212,7 @@ function asUncounted(instance: AnyInstance): UncountedInstance {
   return { id: registrationOf(instance).id, why, ...since };
 }
 
-function beginOf(instance: Outline, why: WhyNotCounted): number | undefined {
+function beginOf(instance: InstanceHeader, why: WhyNotCounted): number | undefined {
   const { registration, maintenance, checks, lastHeartbeatMs } = instance;
   if (why === 'draining') return maintenance?.drainedAtMs;
   if (checks) {

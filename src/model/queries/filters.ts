@@ -1,8 +1,8 @@
 import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
+import { hasInterface, type InstanceHeader, type MetadataHeader, type SharedFields } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
-import { hasInterface, type MetadataOutline, type Outline, type SharedFields } from '../outline.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
@@ -95,7 +95,7 @@ const comparedPerLook = 50;
  * Watches that catch up with past events use the estimate to limit their work. They cannot pause like other long work,
  * because each paused watch would keep a page of events in memory.
  */
-export function matchingCost(filter: InstanceFilter): (instance: Outline) => number {
+export function matchingCost(filter: InstanceFilter): (instance: InstanceHeader) => number {
   const { version, tags = [], dependency, metadata: conditions = {} } = filter;
   const ofVersion = version === undefined ? 1 : (rangeOf(version)?.set.length ?? 1);
   const keys = Object.keys(conditions);
@@ -165,7 +165,7 @@ export function isWithin(version: string, asked: string, filter?: InstanceFilter
   return within;
 }
 
-export function hasMetadata(metadata: MetadataOutline, asked: Readonly<Record<string, MetadataValue>>): boolean {
+export function hasMetadata(metadata: MetadataHeader, asked: Readonly<Record<string, MetadataValue>>): boolean {
   return Object.entries(asked).every(([key, given]) => {
     const value = String(given);
     if (key === 'tags') return carriesTag(metadata, value);

@@ -1,6 +1,6 @@
 /** Chooses the nearest region that has a usable instance of a service. Members and clients use the same rule. */
 
-import type { Outline } from '../outline.ts';
+import type { InstanceHeader } from '../instance-header.ts';
 import type { InstanceRecord, Registration } from '../records.ts';
 import { type Condition, choiceOf, conditionOf, conditionOfRecord, never } from '../traffic.ts';
 import { maxDistance } from './datacenters.ts';
@@ -22,12 +22,12 @@ export function preferenceOf(condition: Condition, { datacenter, distance = 0 }:
 }
 
 /** Whether this local instance makes its own region the nearest one, whatever the other regions have. */
-export function isPreferredToAllCopies(local: Outline): boolean {
+export function isPreferredToAllCopies(local: InstanceHeader): boolean {
   return preferenceOf(conditionOf(local), {}) < preferenceOf({ health: 'up', drain: null }, { datacenter: '' });
 }
 
 /** Returns the instances of the nearest region, in their given order. They must belong to one service. */
-export function nearestInstances<Each extends Outline>(instances: readonly Each[]): readonly Each[] {
+export function nearestInstances<Each extends InstanceHeader>(instances: readonly Each[]): readonly Each[] {
   return inNearest(instances, conditionOf, ({ registration }) => registration);
 }
 

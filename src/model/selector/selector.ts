@@ -8,9 +8,9 @@
 
 import { environmentIn } from '../consul/meta.ts';
 import { environmentOfWord, environmentSpelled, longName } from '../environment-names.ts';
+import type { MetadataHeader } from '../instance-header.ts';
 import { electionOf } from '../locks/election-groups.ts';
 import type { Instance } from '../machine.ts';
-import type { MetadataOutline } from '../outline.ts';
 import type { Environment, Registration } from '../records.ts';
 import type { InstanceFilter } from '../service.ts';
 
@@ -75,7 +75,7 @@ function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 
 }
 
 /** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
-export function isInEnvironment({ environment }: MetadataOutline, wanted: string | undefined): boolean {
+export function isInEnvironment({ environment }: MetadataHeader, wanted: string | undefined): boolean {
   return wanted === undefined || wanted === environment;
 }
 
@@ -85,12 +85,12 @@ export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 
 }
 
 /** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
-export function isForeignTag(tag: string, { environment }: MetadataOutline): boolean {
+export function isForeignTag(tag: string, { environment }: MetadataHeader): boolean {
   return environment !== undefined && namesEnvironment(tag) && longName(tag) !== environment;
 }
 
 /** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
-export function carriesTag(metadata: MetadataOutline, tag: string): boolean {
+export function carriesTag(metadata: MetadataHeader, tag: string): boolean {
   return metadata.tags?.includes(tag) === true && !isForeignTag(tag, metadata);
 }
 

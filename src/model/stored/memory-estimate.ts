@@ -1,4 +1,4 @@
-import type { RegistrationOutline } from '../outline.ts';
+import type { RegistrationHeader } from '../instance-header.ts';
 import type { Registration } from '../records.ts';
 
 /*
@@ -78,7 +78,7 @@ export function estimateCatalogMemory(services: number, values: number, valuesOf
 export function estimateIndexMemory({
   interfaces,
   metadata,
-}: Pick<Registration, 'interfaces'> & Pick<RegistrationOutline, 'metadata'>): number {
+}: Pick<Registration, 'interfaces'> & Pick<RegistrationHeader, 'metadata'>): number {
   const { tags = [], dependencies = [] } = metadata;
   // The 4 stands for the version, the environment, the region and the owner.
   const values = tags.length + dependencies.length + Object.keys(interfaces).length + 4;

@@ -4,7 +4,7 @@
  * Most instances are hardly ever read, while each of them is loaded at every start and renewed every few seconds. As a tree
  * of objects, an instance would cost time at each start and in each garbage collection. So an instance is a *row*
  * (`rows.ts`): six numbers, a state, and the unparsed text of its registration (`packed-registration.ts`). The fields that
- * indexes and heartbeats need are in a *profile*, which similar instances share (`profiles.ts`). An `Outline` is what a
+ * indexes and heartbeats need are in a *profile*, which similar instances share (`profiles.ts`). An `InstanceHeader` is what a
  * row shows without parsing. An `Instance` is made only for a reader, and is cached (`object-cache.ts`).
  *
  * These rules hold:
@@ -17,9 +17,9 @@ import type { LazyList } from '../../base/lazy-list.ts';
 import { inOneGo, longStep, type Sliced, slice } from '../../base/slices.ts';
 import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { QueryableStatus, Registration } from '../../model/records.ts';
 import type { CatalogQuery, InstanceFilter, InstanceKey, ServiceSummary } from '../../model/service.ts';
 import { estimateCatalogMemory } from '../../model/stored/memory-estimate.ts';
@@ -114,16 +114,16 @@ export class Catalog {
    * last.
    */
   *all(): Iterable<Instance> {
-    for (const row of this.outlines()) yield instanceOf(row);
+    for (const row of this.headers()) yield instanceOf(row);
   }
 
   /** Works like `all`, and parses nothing. */
-  *outlines(): Iterable<Row> {
+  *headers(): Iterable<Row> {
     for (const slot of this.#byLease.slots()) yield this.#rows.at(slot);
   }
 
   /**
-   * Yields the outlines of all services, or of the given services, by name and id. Instances may be replaced during
+   * Yields the headers of all services, or of the given services, by name and id. Instances may be replaced during
    * the iteration, but not added or removed.
    */
   *byService(services?: readonly string[]): Iterable<Row> {
@@ -145,7 +145,7 @@ export class Catalog {
   }
 
   byLease(leaseId: number): Instance | undefined {
-    const row = this.outlineOfLease(leaseId);
+    const row = this.headerOfLease(leaseId);
     return row && instanceOf(row);
   }
 
@@ -153,13 +153,13 @@ export class Catalog {
     return this.#services.get(name)?.find(id);
   }
 
-  outlineOfLease(leaseId: number): Row | undefined {
+  headerOfLease(leaseId: number): Row | undefined {
     const slot = this.#byLease.slotOf(leaseId);
     return slot === undefined ? undefined : this.#rows.at(slot);
   }
 
-  outlineOf(name: string, id: string): Row | undefined {
-    return this.#services.get(name)?.outlineOf(id);
+  headerOf(name: string, id: string): Row | undefined {
+    return this.#services.get(name)?.headerOf(id);
   }
 
   /** Returns `null` if the instance is not registered. */
@@ -248,7 +248,7 @@ export class Catalog {
   }
 
   /** Adds an instance with a new lease. Any earlier lease of the same instance must have been removed. */
-  add(instance: Instance | Outline): void {
+  add(instance: Instance | InstanceHeader): void {
     const { name, id } = instance.registration;
     let service = this.#services.get(name);
     if (!service) {
@@ -278,7 +278,7 @@ export class Catalog {
   }
 
   /** Replaces an instance by its next version under the same lease. */
-  replace(previous: Outline, next: Outline): void {
+  replace(previous: InstanceHeader, next: InstanceHeader): void {
     const slot = this.#slotOf(next.leaseId);
     const before = this.#rows.at(slot);
     const service = this.#serviceOf(before);
@@ -321,7 +321,7 @@ export class Catalog {
     else this.#unhealthy.delete(service);
   }
 
-  remove({ leaseId }: Outline): void {
+  remove({ leaseId }: InstanceHeader): void {
     const slot = this.#slotOf(leaseId);
     const row = this.#rows.at(slot);
     const { registration, status } = row;
@@ -375,7 +375,7 @@ export class Catalog {
    */
   *completing(): Sliced<void> {
     let left = this.size;
-    for (const { leaseId, registration, status } of this.outlines()) {
+    for (const { leaseId, registration, status } of this.headers()) {
       if (this.#incomplete.size === 0 || left-- === 0) return;
       this.#byStatus[status].restore(leaseId);
       this.dependents.restore(registration.profile);
@@ -458,7 +458,7 @@ export class Catalog {
 }
 
 /** A new registration is often read at once, so its object stays in the cache for a moment. */
-function packFor(service: ListedService, { registration }: Outline): PackedRegistration {
+function packFor(service: ListedService, { registration }: InstanceHeader): PackedRegistration {
   const packed = pack(registration, service);
   if (packed !== registration)
     objectCache.keepBriefly(packed, { registration: wholeOf(registration), instance: undefined });

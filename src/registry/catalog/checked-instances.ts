@@ -1,5 +1,5 @@
 import { isProbed } from '../../model/checks/checks.ts';
-import type { Outline } from '../../model/outline.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Row } from './rows.ts';
 
 const none: ReadonlySet<number> = new Set();
@@ -43,7 +43,7 @@ export class CheckedInstances {
   }
 
   /** Only the failing count needs an update, because the definitions of the checks never change under one lease. */
-  replace(before: Outline, after: Outline): void {
+  replace(before: InstanceHeader, after: InstanceHeader): void {
     if (before.checks !== after.checks) this.#failing += failing(after) - failing(before);
   }
 
@@ -59,6 +59,6 @@ export class CheckedInstances {
   }
 }
 
-function failing({ registration, checks }: Outline): number {
+function failing({ registration, checks }: InstanceHeader): number {
   return registration.checks?.some((check, at) => isProbed(check) && checks?.[at]?.status === 'critical') ? 1 : 0;
 }

@@ -10,7 +10,7 @@
 import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../formats/instance-blocks.ts';
 import type { Counts } from '../../formats/instance-lines.ts';
 import { checkCounts, parsed, whole } from '../../formats/stored-values.ts';
-import type { Outline } from '../../model/outline.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Status } from '../../model/records.ts';
 import { registrationFromJson } from '../../model/stored/logged-registration.ts';
 import { PackedRegistration, pack } from './packed-registration.ts';
@@ -52,7 +52,7 @@ function emptyBlock(): Block {
 export const beginsColumns = (line: string): boolean => line.startsWith('{"ids":');
 
 /** Yields the two lines of each block, with their newlines. */
-export function* linesOfColumns(instances: Iterable<Outline>): Generator<string, void, undefined> {
+export function* linesOfColumns(instances: Iterable<InstanceHeader>): Generator<string, void, undefined> {
   const [profiles, ends] = [new TextNumbers(), new TextNumbers()];
   const counts = new DataView(new ArrayBuffer(rowsPerBlock * bytesPerRow));
   let [block, texts] = [emptyBlock(), ''];

@@ -2,8 +2,8 @@ import { type LazyList, mapped } from '../../base/lazy-list.ts';
 import { canHaveSpellings } from '../../model/consul/spellings.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
+import { type InstanceHeader, interfaceTypesOf } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
-import { interfaceTypesOf, type Outline } from '../../model/outline.ts';
 import type { Environment, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
@@ -115,7 +115,7 @@ export class ListedService implements Peers {
   clashingSpellings(): readonly string[] | undefined {
     if (this.size < 2 || !canHaveSpellings(this.name)) return undefined;
     const counts = this.#spellings ?? new ValueCounts();
-    if (!this.#spellings) for (const row of this.outlines()) counts.change([this.#spellingOf(row)], 1);
+    if (!this.#spellings) for (const row of this.headers()) counts.change([this.#spellingOf(row)], 1);
     if (this.size >= leastRowsToKeepSpellings) this.#spellings = counts;
     const spellings = [...counts.all()];
     return spellings.length > 1 ? spellings : undefined;
@@ -144,11 +144,11 @@ export class ListedService implements Peers {
   }
 
   find(id: string): Instance | undefined {
-    const row = this.outlineOf(id);
+    const row = this.headerOf(id);
     return row && instanceOf(row);
   }
 
-  outlineOf(id: string): Row | undefined {
+  headerOf(id: string): Row | undefined {
     const slot = this.slotOf(id);
     return slot === undefined ? undefined : this.#parts.rows.at(slot);
   }
@@ -159,7 +159,7 @@ export class ListedService implements Peers {
   }
 
   /** Works like `instances`, and parses nothing. */
-  *outlines(): Iterable<Row> {
+  *headers(): Iterable<Row> {
     for (const slot of this.#ids.slots.values()) yield this.#parts.rows.at(slot);
   }
 
@@ -262,7 +262,7 @@ export class ListedService implements Peers {
    * Returns the current rows sorted by id. Later changes do not affect the list.
    * @param isOneOfMany whether the reader takes the lists of many services at once, which then share one frozen table
    */
-  sortedOutlines(isOneOfMany = false): LazyList<Row> {
+  sortedHeaders(isOneOfMany = false): LazyList<Row> {
     const slots = this.slotsById();
     if (!isOneOfMany && slots.length <= maxCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
     const rows = this.#parts.rows.frozen();
@@ -273,9 +273,9 @@ export class ListedService implements Peers {
     return this.slotsById().map((slot) => this.#parts.rows.registrationAt(slot));
   }
 
-  /** Works like `sortedOutlines`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */
+  /** Works like `sortedHeaders`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */
   sorted(): LazyList<Instance> {
-    return mapped(this.sortedOutlines(), instanceOf);
+    return mapped(this.sortedHeaders(), instanceOf);
   }
 
   /** Returns the slots sorted by id. They are valid until an instance is removed, and for as long as a frozen view is. */
@@ -333,7 +333,7 @@ export class ListedService implements Peers {
     const counts = { up: 0, unknown: 0, unhealthy: 0 };
     const versions = new Map<string, number>();
     let draining = 0;
-    for (const instance of this.outlines()) {
+    for (const instance of this.headers()) {
       const { version, metadata } = instance.registration;
       if (metadata.environment !== environment) continue;
       counts[instance.status]++;
@@ -392,7 +392,7 @@ function numbersOf(
   };
 }
 
-const drained = ({ maintenance }: Outline): number => (maintenance?.draining ? 1 : 0);
+const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);
 
 function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Status {
   if (up > 0) return 'up';

@@ -1,11 +1,11 @@
 /**
  * A restart of the cluster gives every instance two events, which hardly anybody reads one by one. So an event that keeps
  * its registration is stored as two rows, and its `instance` and `previous` are made only when somebody reads them. Code
- * that sees every event must use `outlineOf`.
+ * that sees every event must use `eventHeaderOf`.
  */
 
+import type { EventHeader, InstanceHeader } from '../../model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { EventOutline, Outline } from '../../model/outline.ts';
 import type { ListedService } from './listed-service.ts';
 import { objectCache } from './object-cache.ts';
 import { instanceOf, PackedRegistration } from './packed-registration.ts';
@@ -58,7 +58,7 @@ class PackedEvent implements RegistryEvent {
     return this.#run.rows.registrationAt(this.#slot);
   }
 
-  outline(): EventOutline {
+  header(): EventHeader {
     const { type, atMs, actor, reason, rows } = this.#run;
     const instance = rows.at(this.#slot);
     const previous = rows.at(this.#slot + 1);
@@ -83,20 +83,20 @@ class PackedEvent implements RegistryEvent {
  * Several parts of a member go through the same events in turn: through those of a slice of a command, or of a page of the
  * history. This cache has room for either.
  */
-const outlined: ({ readonly of: PackedEvent; readonly outline: EventOutline } | undefined)[] = new Array(256);
+const recentHeaders: ({ readonly of: PackedEvent; readonly header: EventHeader } | undefined)[] = new Array(256);
 
 /** Returns what is known about an event without parsing its registration. */
-export function outlineOf(event: RegistryEvent): EventOutline {
+export function eventHeaderOf(event: RegistryEvent): EventHeader {
   if (!(event instanceof PackedEvent)) return event;
-  const place = event.revision % outlined.length;
-  const known = outlined[place];
-  if (known?.of === event) return known.outline;
-  const outline = event.outline();
-  outlined[place] = { of: event, outline };
-  return outline;
+  const place = event.revision % recentHeaders.length;
+  const known = recentHeaders[place];
+  if (known?.of === event) return known.header;
+  const header = event.header();
+  recentHeaders[place] = { of: event, header };
+  return header;
 }
 
-/** Returns the name of an event's service. Unlike `outlineOf`, it builds nothing and displaces nothing from the cache. */
+/** Returns the name of an event's service. Unlike `eventHeaderOf`, it builds nothing and displaces nothing from the cache. */
 export function serviceOf(event: RegistryEvent): string {
   return (event instanceof PackedEvent ? event : event.instance).registration.name;
 }
@@ -112,12 +112,12 @@ export function wholeEventOf(event: RegistryEvent): RegistryEvent {
   const place = event.revision % unpacked.length;
   const known = unpacked[place];
   if (known?.of === event) return known.event;
-  const outline = outlineOf(event);
+  const header = eventHeaderOf(event);
   const { registration } = objectCache.inPassing(event.registration);
   const whole = {
-    ...outline,
-    instance: withRegistration(outline.instance, registration),
-    previous: outline.previous && withRegistration(outline.previous, registration),
+    ...header,
+    instance: withRegistration(header.instance, registration),
+    previous: header.previous && withRegistration(header.previous, registration),
   };
   unpacked[place] = { of: event, event: whole };
   return whole;
@@ -127,19 +127,19 @@ export class EventPacker {
   #run: Run | undefined;
 
   /** @param service the service of the instance, after the change */
-  eventOf(event: EventOutline, service: ListedService | undefined): RegistryEvent {
+  eventOf(event: EventHeader, service: ListedService | undefined): RegistryEvent {
     const { instance, previous, revision } = event;
     const { registration } = instance;
     // A removal also keeps the registration, but its instance has an earlier revision.
     if (previous?.registration === registration && instance.revision === revision) {
       const packed =
-        registration instanceof PackedRegistration ? registration : service?.outlineOf(registration.id)?.registration;
+        registration instanceof PackedRegistration ? registration : service?.headerOf(registration.id)?.registration;
       if (packed) return this.#pack(event, previous, packed);
     }
     return { ...event, instance: instanceOf(instance), previous: previous && instanceOf(previous) };
   }
 
-  #pack(event: EventOutline, previous: Outline, registration: PackedRegistration): RegistryEvent {
+  #pack(event: EventHeader, previous: InstanceHeader, registration: PackedRegistration): RegistryEvent {
     const { type, atMs, actor, reason } = event;
     let run = this.#run;
     // A table has only one page, because it stays in memory for as long as any of its events does.

@@ -2,10 +2,10 @@ import { copyOf } from '../../base/text/own-copy.ts';
 import { type RegistrationTexts, textsOfRegistration } from '../../formats/instance-blocks.ts';
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
+import { interfaceTypesOf, wholeOf } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
-import type { Outline, RegistrationOutline } from '../../model/outline.ts';
-import { interfaceTypesOf, wholeOf } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 import {
   endOf,
@@ -31,7 +31,7 @@ export type PackedFields = Pick<
  * A registration as a row keeps it: its unparsed text, and the few values that the registry needs without a reader.
  * The text has three parts. Its head has the name, the id and the version, and is written again when it is needed.
  */
-export class PackedRegistration implements RegistrationOutline, Cacheable {
+export class PackedRegistration implements RegistrationHeader, Cacheable {
   readonly profile: Profile;
   readonly id: string;
   /** The text between the head and the end. If the text has an unusual head, this part begins with the opening brace. */
@@ -145,10 +145,10 @@ export class PackedRegistration implements RegistrationOutline, Cacheable {
   }
 }
 
-// An optional field of an outline fails to compile here until it has its getter.
-null as unknown as keyof RegistrationOutline satisfies keyof PackedRegistration;
+// An optional field of a header fails to compile here until it has its getter.
+null as unknown as keyof RegistrationHeader satisfies keyof PackedRegistration;
 
-function headOf({ name, id, version }: RegistrationOutline): string {
+function headOf({ name, id, version }: RegistrationHeader): string {
   return `{"name":${JSON.stringify(name)},"id":${JSON.stringify(id)},"version":${JSON.stringify(version)},"interfaces"`;
 }
 
@@ -170,9 +170,9 @@ export interface Peers {
 }
 
 /** The values of the result depend only on the text of the registration, so they are equal on all members. */
-export function pack(outline: RegistrationOutline, peers?: Peers): PackedRegistration {
-  if (outline instanceof PackedRegistration) return outline;
-  const registration = wholeOf(outline);
+export function pack(header: RegistrationHeader, peers?: Peers): PackedRegistration {
+  if (header instanceof PackedRegistration) return header;
+  const registration = wholeOf(header);
   const { profile, middle, end } = partsLike(peers?.latest, registration) ?? partsOf(registration, peers);
   return new PackedRegistration({
     profile,
@@ -214,30 +214,30 @@ function partsLike(peer: Shareable | undefined, registration: Registration): Par
   return isAlike ? { profile, middle: `:${JSON.stringify(interfaces)}`, end } : undefined;
 }
 
-/** Returns the instance of an outline. It never changes, and is the same object for equal outlines while it is cached. */
-export function instanceOf(outline: Outline): Instance {
-  if (!(outline.registration instanceof PackedRegistration)) return outline as Instance;
-  const objects = objectCache.objectsOf(outline.registration);
-  if (!objects.instance || !isSameVersion(objects.instance, outline))
-    objects.instance = withRegistration(outline, objects.registration);
+/** Returns the instance of a header. It never changes, and is the same object for equal headers while it is cached. */
+export function instanceOf(header: InstanceHeader): Instance {
+  if (!(header.registration instanceof PackedRegistration)) return header as Instance;
+  const objects = objectCache.objectsOf(header.registration);
+  if (!objects.instance || !isSameVersion(objects.instance, header))
+    objects.instance = withRegistration(header, objects.registration);
   return objects.instance;
 }
 
 /** Returns what `instance-blocks.ts` stores for a registration, and parses nothing. */
-export function textsOf(outline: RegistrationOutline): RegistrationTexts {
-  if (!(outline instanceof PackedRegistration)) return textsOfRegistration(wholeOf(outline));
-  const { start, end, profile } = outline;
+export function textsOf(header: RegistrationHeader): RegistrationTexts {
+  if (!(header instanceof PackedRegistration)) return textsOfRegistration(wholeOf(header));
+  const { start, end, profile } = header;
   return profile.sharesEnd ? { start, end } : { start: start + end, end: '' };
 }
 
 /** Works like `memoryOf`, and parses nothing. */
-export function memoryOfOutline(outline: RegistrationOutline): number {
-  return outline instanceof PackedRegistration ? outline.memoryBytes : memoryOf(wholeOf(outline));
+export function memoryOfHeader(header: RegistrationHeader): number {
+  return header instanceof PackedRegistration ? header.memoryBytes : memoryOf(wholeOf(header));
 }
 
 /** Works like `estimateIndexMemory`, and parses nothing. */
-export function indexMemoryOf(outline: RegistrationOutline): number {
-  if (!(outline instanceof PackedRegistration)) return estimateIndexMemory(wholeOf(outline));
+export function indexMemoryOf(header: RegistrationHeader): number {
+  if (!(header instanceof PackedRegistration)) return estimateIndexMemory(wholeOf(header));
   // The estimate counts the interfaces, and reads no address.
-  return estimateIndexMemory(outline.profile as Profile & Pick<Registration, 'interfaces'>);
+  return estimateIndexMemory(header.profile as Profile & Pick<Registration, 'interfaces'>);
 }

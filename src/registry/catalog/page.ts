@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { lowerBound } from '../../base/sorted-keys.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { RowReader } from './rows.ts';
@@ -17,7 +17,7 @@ export interface Selection {
 /** Gives the page its matches by their numbers, so that it copies only the rows that it keeps. */
 interface Matches {
   registrationAt(slot: number): InstanceKey;
-  at(slot: number): Outline;
+  at(slot: number): InstanceHeader;
 }
 
 /** Collects one page from matches that arrive sorted by name and id, and counts all matches. */
@@ -25,7 +25,7 @@ export class Page {
   /** The cursor: the page begins after this instance. */
   readonly after: InstanceKey | undefined;
   readonly #limit: number;
-  readonly #instances: Outline[] = [];
+  readonly #instances: InstanceHeader[] = [];
   #skip: number;
   #total = 0;
   #hasMore = false;
@@ -86,8 +86,8 @@ export class Page {
   }
 
   /** Works like `takeService` for matches from several catalogs. */
-  takeInstances(name: string, instances: readonly Outline[]): void {
-    const at = (position: number): Outline => instances[position] as Outline;
+  takeInstances(name: string, instances: readonly InstanceHeader[]): void {
+    const at = (position: number): InstanceHeader => instances[position] as InstanceHeader;
     this.takeService(name, { at, registrationAt: (position) => at(position).registration }, [...instances.keys()]);
   }
 

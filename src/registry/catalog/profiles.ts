@@ -1,5 +1,5 @@
 import { parsed } from '../../formats/stored-values.ts';
-import type { MetadataOutline, SharedFields } from '../../model/outline.ts';
+import type { MetadataHeader, SharedFields } from '../../model/instance-header.ts';
 import type { Registration } from '../../model/records.ts';
 import { endOf } from '../../model/stored/logged-registration.ts';
 
@@ -18,16 +18,16 @@ export interface Profile extends SharedFields {
   readonly sharesEnd: boolean | undefined;
 }
 
-/** Each field of `T` must be named, so that a new field of an outline fails to compile until it has its place here. */
+/** Each field of `T` must be named, so that a new field of a header fails to compile until it has its place here. */
 type Complete<T> = { readonly [Field in keyof Required<T>]: T[Field] | undefined };
 
-function outlineOfMetadata(metadata: MetadataOutline): Complete<MetadataOutline> {
+function headerOfMetadata(metadata: MetadataHeader): Complete<MetadataHeader> {
   const { tags, dependencies, environment, region, owner, min_up } = metadata;
   return { tags, dependencies, environment, region, owner, min_up };
 }
 
 /** The keys of the metadata that a profile has. */
-export const profileKeys: ReadonlySet<string> = new Set(Object.keys(outlineOfMetadata({})));
+export const profileKeys: ReadonlySet<string> = new Set(Object.keys(headerOfMetadata({})));
 
 export function profileTextOf(registration: Registration): string {
   const interfaces: Record<string, string> = Object.fromEntries(
@@ -37,7 +37,7 @@ export function profileTextOf(registration: Registration): string {
     name: registration.name,
     version: registration.version,
     interfaces,
-    metadata: outlineOfMetadata(registration.metadata),
+    metadata: headerOfMetadata(registration.metadata),
     ttl: registration.ttl,
     checks: registration.checks?.map(({ type, remove_after }) => ({ type, remove_after })),
     permanent: registration.permanent,

@@ -1,21 +1,21 @@
-import type { Outline, RegistrationOutline } from '../../model/outline.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
 
 /** The fields of an instance that a heartbeat updates. */
-export type Renewal = Pick<Outline, 'lastHeartbeatMs' | 'leaseRenewedAtMs' | 'lastHeartbeatIndex'>;
+export type Renewal = Pick<InstanceHeader, 'lastHeartbeatMs' | 'leaseRenewedAtMs' | 'lastHeartbeatIndex'>;
 
 /**
  * Returns a copy of the instance with a renewed lease. Pass `status` and `revision` if the heartbeat changes the
  * status. A change of the status ends a presumption, unless `presumed` is passed too.
  */
-export function renewed<Known extends RegistrationOutline>(
-  before: Outline<Known>,
+export function renewed<Known extends RegistrationHeader>(
+  before: InstanceHeader<Known>,
   { lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex }: Renewal,
   status = before.status,
   revision = before.revision,
   presumed = status === before.status ? before.presumed : undefined,
-): Outline<Known> {
+): InstanceHeader<Known> {
   // The fields are written out, because a spread takes several times as long.
-  const after: Writable<Outline<Known>> = {
+  const after: Writable<InstanceHeader<Known>> = {
     registration: before.registration,
     leaseId: before.leaseId,
     status,
@@ -26,7 +26,7 @@ export function renewed<Known extends RegistrationOutline>(
     revision,
     maintenance: before.maintenance,
     checks: before.checks,
-  } satisfies Required<Omit<Outline, 'leaderToken' | 'presumed'>>;
+  } satisfies Required<Omit<InstanceHeader, 'leaderToken' | 'presumed'>>;
   // A spread that adds a field would give each instance its own hidden class in V8.
   if (before.leaderToken !== undefined) after.leaderToken = before.leaderToken;
   if (presumed) after.presumed = presumed;
@@ -34,17 +34,17 @@ export function renewed<Known extends RegistrationOutline>(
 }
 
 /** Returns a copy of the instance that has its registration in another form. */
-export function withRegistration<Known extends RegistrationOutline>(
-  instance: Outline,
+export function withRegistration<Known extends RegistrationHeader>(
+  instance: InstanceHeader,
   registration: Known,
-): Outline<Known> {
-  const copy: Writable<Outline> = renewed(instance, instance);
+): InstanceHeader<Known> {
+  const copy: Writable<InstanceHeader> = renewed(instance, instance);
   copy.registration = registration;
-  return copy as Outline<Known>;
+  return copy as InstanceHeader<Known>;
 }
 
 /** Whether two versions of one registration agree in all other fields. */
-export function isSameVersion(one: Outline, other: Outline): boolean {
+export function isSameVersion(one: InstanceHeader, other: InstanceHeader): boolean {
   return (
     one.lastHeartbeatIndex === other.lastHeartbeatIndex &&
     one.revision === other.revision &&
@@ -62,7 +62,7 @@ export function isSameVersion(one: Outline, other: Outline): boolean {
 
 // A new field of an instance fails to compile here. Compare it in `isSameVersion` and in `isStatusOnly`, and then list it.
 null as unknown as Exclude<
-  keyof Outline,
+  keyof InstanceHeader,
   keyof Renewal | 'registration' | 'revision' | 'leaseId' | 'registeredAtMs'
 > satisfies 'status' | 'presumed' | 'maintenance' | 'checks' | 'leaderToken';
 

@@ -1,4 +1,4 @@
-import { wholeOf } from '../../model/outline.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import { hasMetadata, matchesOwn, matchesShared } from '../../model/queries/filters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { servesInState } from '../../model/traffic.ts';

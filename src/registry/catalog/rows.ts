@@ -1,14 +1,14 @@
 import { type LazyList, mapped } from '../../base/lazy-list.ts';
-import type { Outline } from '../../model/outline.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { presumptions } from '../../model/records.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import type { Renewal } from './renewal.ts';
 
 /** A copy of one row. It does not follow later changes. */
-export type Row = Outline<PackedRegistration>;
+export type Row = InstanceHeader<PackedRegistration>;
 
 /** The fields of an instance besides its registration and its six numbers. */
-export type RowState = Omit<Outline, 'registration' | keyof typeof column>;
+export type RowState = Omit<InstanceHeader, 'registration' | keyof typeof column>;
 
 const column = {
   leaseId: 0,
@@ -130,7 +130,7 @@ export class Rows extends RowReader {
   }
 
   /** Returns the slot of the new row. Slots ascend from 0 as long as no row is removed. */
-  add(instance: Outline, registration: PackedRegistration): number {
+  add(instance: InstanceHeader, registration: PackedRegistration): number {
     const slot = this.#free.pop() ?? this.#slots++;
     if (slot === this.pages.length * rowsPerPage) {
       this.pages.push({
@@ -144,7 +144,7 @@ export class Rows extends RowReader {
     return slot;
   }
 
-  write(slot: number, instance: Outline, registration: PackedRegistration): void {
+  write(slot: number, instance: InstanceHeader, registration: PackedRegistration): void {
     const { numbers, registrations, states } = this.#writablePageOf(slot);
     const position = slot % rowsPerPage;
     const first = position * numbersPerRow;

@@ -15,8 +15,8 @@ export function* searchingService(service: ListedService, filter: InstanceFilter
   const found = new HealthyFirst<Instance>();
   const test = new RowFilter(filter);
   for (const row of filter.instance_id === undefined
-    ? service.sortedOutlines()
-    : [service.outlineOf(filter.instance_id)]) {
+    ? service.sortedHeaders()
+    : [service.headerOf(filter.instance_id)]) {
     if (slice.isOver()) yield;
     if (row && test.matches(row.registration, row)) found.add(instanceOf(row), row.status, row.maintenance?.draining);
   }

@@ -1,6 +1,6 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import { ShardedMap } from '../../base/sharded-map.ts';
-import { interfaceTypesOf } from '../../model/outline.ts';
+import { interfaceTypesOf } from '../../model/instance-header.ts';
 import { isWithin } from '../../model/queries/filters.ts';
 import { isForLeaderOfProduction, namesEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';

@@ -5,10 +5,10 @@ import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts'
 import { countOf, minUpOf, type Shortfall } from '../../model/drains/guard.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
 import { shortFailureOf, startOfCrashLoop } from '../../model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
 import { isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
 import { runsLevel, spellingsLevel } from '../levels.ts';
 import { siteHashOf } from './removed-drains.ts';
@@ -71,7 +71,7 @@ export function departureIn(line: string): Departure {
 export function shortfallOfDepartures(
   guard: DrainGuard,
   departures: readonly Departure[],
-  listed: readonly Outline[],
+  listed: readonly InstanceHeader[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {

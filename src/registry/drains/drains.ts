@@ -1,7 +1,7 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
-import { countOf, type Shortfall, type SpelledOutline } from '../../model/drains/guard.ts';
+import { countOf, type Shortfall, type SpelledHeader } from '../../model/drains/guard.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type {
@@ -87,7 +87,7 @@ export class Drains {
   }
 
   /** Below `spellingsLevel`, the guard does not learn the spellings, and so counts all instances together. */
-  #instancesOf(name: string): SpelledOutline[] {
+  #instancesOf(name: string): SpelledHeader[] {
     const rows = instancesOfService(this.#catalog, name);
     if (this.#position.featureLevel < spellingsLevel) return rows;
     return rows.map((row) => {
@@ -161,7 +161,7 @@ export class Drains {
 
 /** Returns the local instances of a service in the order of their leases. */
 export function instancesOfService(catalog: ReadonlyCatalog, name: string): Row[] {
-  return Array.from(catalog.service(name)?.outlines() ?? []);
+  return Array.from(catalog.service(name)?.headers() ?? []);
 }
 
 /**

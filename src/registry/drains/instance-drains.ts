@@ -1,5 +1,5 @@
 import { crossingOf } from '../../model/access/environments.ts';
-import { hasPeerAtAddress, siteOfOutline } from '../../model/drains/addresses.ts';
+import { hasPeerAtAddress, siteOfHeader } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
@@ -63,9 +63,9 @@ export class InstanceDrains {
   /** The run remembers a shared address, because the other instances may be gone at the moment when one registers again. */
   #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.sharesAddress) return stored;
-    const site = siteOfOutline(instance);
-    const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.outlines() ?? [])];
-    const isShared = hasPeerAtAddress(instance, listed.filter((each) => siteOfOutline(each) === site).map(instanceOf));
+    const site = siteOfHeader(instance);
+    const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.headers() ?? [])];
+    const isShared = hasPeerAtAddress(instance, listed.filter((each) => siteOfHeader(each) === site).map(instanceOf));
     return isShared ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
   }
 

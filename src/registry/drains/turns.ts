@@ -3,9 +3,9 @@
 import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
 import type { StoredRun } from '../../model/drains/runs.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import type { Stamp } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel } from '../levels.ts';
@@ -16,7 +16,7 @@ export type Now = Stamp & { readonly featureLevel: number };
 /** @param listed all instances of one service */
 export function shortfallFor(
   guard: DrainGuard,
-  listed: readonly Outline[],
+  listed: readonly InstanceHeader[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
@@ -40,12 +40,12 @@ export function shortfallFor(
  * traffic, it also ignores the drains of silent runs elsewhere. Otherwise the runs that take over would wait for each other.
  */
 function withoutLapsedTurns(
-  listed: readonly Outline[],
+  listed: readonly InstanceHeader[],
   ids: readonly string[],
   guard: DrainGuard,
   now: Stamp,
-): readonly Outline[] {
-  const isOwn = ({ registration }: Outline): boolean => ids.includes(registration.id);
+): readonly InstanceHeader[] {
+  const isOwn = ({ registration }: InstanceHeader): boolean => ids.includes(registration.id);
   const stayDrained = listed
     .filter(isOwn)
     .every(({ maintenance }) => needsNoTurn(maintenance, guard) || hasLapsed(maintenance, guard, now));
@@ -60,7 +60,7 @@ function withoutLapsedTurns(
 export function heldBy(
   rival: StoredRun,
   subject: Parameters<typeof countOf>[0],
-  instances: readonly Outline[],
+  instances: readonly InstanceHeader[],
   now: Stamp,
 ): Shortfall {
   const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
@@ -69,7 +69,7 @@ export function heldBy(
 }
 
 /** Returns for how long an instance has been unhealthy, or has waited for its first results. */
-function failedMsOf({ registration, checks, leaseRenewedAtMs }: Outline, { wallMs, leaseMs }: Stamp): number {
+function failedMsOf({ registration, checks, leaseRenewedAtMs }: InstanceHeader, { wallMs, leaseMs }: Stamp): number {
   // A source does not report since when an instance has failed, and a repair must stay possible.
   if (registration.source) return Number.POSITIVE_INFINITY;
   if (!checks) return Math.max(0, leaseMs - leaseRenewedAtMs - registration.ttl.unhealthy_after * 1_000);

@@ -1,8 +1,8 @@
 import { checkCounts, parsed } from '../../formats/stored-values.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { maxSessions } from '../../model/keys/sessions.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 
 /** The latest time at which a session of a node ended while it held a lock. */
@@ -39,7 +39,7 @@ export class LostLocks {
   }
 
   /** Returns whether the node has lost a lock since the last heartbeat of the instance, and not before `fromLeaseMs`. */
-  isLostSince(node: string, { leaseRenewedAtMs, lastHeartbeatMs, presumed }: Outline, fromLeaseMs = 0): boolean {
+  isLostSince(node: string, { leaseRenewedAtMs, lastHeartbeatMs, presumed }: InstanceHeader, fromLeaseMs = 0): boolean {
     const lost = this.#byNode.get(node);
     if (!lost || lost.atLeaseMs < fromLeaseMs) return false;
     // A cold start renews the lease without a heartbeat, so only the wall clock still shows the order.

@@ -21,8 +21,8 @@
  */
 
 import type { LazyList } from '../../base/lazy-list.ts';
+import type { EventHeader, InstanceHeader } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { EventOutline, Outline } from '../../model/outline.ts';
 import { Catalog, type ReadonlyCatalog } from '../catalog/catalog.ts';
 import { LastChanges, type StoredChanges } from '../last-changes.ts';
 
@@ -113,7 +113,7 @@ export class Copies {
   }
 
   /** Notes the event of a copy, after its catalog has got the change. */
-  note({ type, revision, instance }: EventOutline): void {
+  note({ type, revision, instance }: EventHeader): void {
     let serviceSize = 0;
     for (const catalog of this.#catalogs.values())
       serviceSize += catalog.service(instance.registration.name)?.size ?? 0;
@@ -131,8 +131,8 @@ export class Copies {
   }
 
   /** Returns the local instances and all copies by ascending lease id. Later changes do not affect the list. */
-  frozenWith(local: ReadonlyCatalog): LazyList<Outline> {
-    const lists: LazyList<Outline>[] = [local, ...this.#catalogs.values()].map((catalog) => catalog.frozen());
+  frozenWith(local: ReadonlyCatalog): LazyList<InstanceHeader> {
+    const lists: LazyList<InstanceHeader>[] = [local, ...this.#catalogs.values()].map((catalog) => catalog.frozen());
     // A merged list goes to the end of the queue, so an instance passes only about log2(regions) merges.
     while (lists.length > 1) lists.push(merged(lists.shift() ?? [], lists.shift() ?? []));
     return lists[0] ?? [];
@@ -142,7 +142,7 @@ export class Copies {
 export type ReadonlyCopies = Pick<Copies, 'of' | 'all' | 'find' | 'lastChange' | 'size' | 'memoryBytes'>;
 
 /** Merges two lists that are sorted by lease id. */
-function merged(one: LazyList<Outline>, other: LazyList<Outline>): LazyList<Outline> {
+function merged(one: LazyList<InstanceHeader>, other: LazyList<InstanceHeader>): LazyList<InstanceHeader> {
   return {
     length: one.length + other.length,
     *[Symbol.iterator]() {

@@ -1,10 +1,10 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import { inService } from '../../model/maintenance.ts';
-import type { Outline, RegistrationOutline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { ChangeType, Registration } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type { ChangeSourceCommand, RefusedItem, SourcePut } from '../../model/sources/source-commands.ts';
@@ -12,7 +12,7 @@ import { asCopy } from '../../model/sources/source-puts.ts';
 import { registrationToJson } from '../../model/stored/logged-registration.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { indexMemoryOf, memoryOfOutline } from '../catalog/packed-registration.ts';
+import { indexMemoryOf, memoryOfHeader } from '../catalog/packed-registration.ts';
 import { protectedRemainsOf } from '../drains/removed-drains.ts';
 import { serviceOrderLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
@@ -41,7 +41,13 @@ export interface SourceHost {
   /** Removes the copy with this name and id, if there is one, because a local instance takes its place. */
   displaceCopy(name: string, id: string): void;
   /** Records the event for the change that produced the current revision. */
-  record(type: ChangeType, instance: Outline, previous: Outline | null, actor?: string, reason?: string): void;
+  record(
+    type: ChangeType,
+    instance: InstanceHeader,
+    previous: InstanceHeader | null,
+    actor?: string,
+    reason?: string,
+  ): void;
 }
 
 /** Looking at one field is cheap, so a loop that does nothing else yields only after this many instances. */
@@ -50,8 +56,8 @@ export const instancesPerPause = 500;
 /** A drain is Consul's maintenance if it has a reason. */
 const reportedMaintenance = writeReason({ kind: 'source-maintenance' });
 
-const bytesOf = (registration: RegistrationOutline): number =>
-  memoryOfOutline(registration) + indexMemoryOf(registration);
+const bytesOf = (registration: RegistrationHeader): number =>
+  memoryOfHeader(registration) + indexMemoryOf(registration);
 
 /**
  * The instances of one source, which only this class changes. They are listed in the local catalog like all others,
@@ -82,9 +88,9 @@ export class SourceInstances {
   }
 
   /** The iteration may continue after a change. */
-  *all(): Iterable<Outline> {
+  *all(): Iterable<InstanceHeader> {
     for (const leaseId of this.#leaseIds) {
-      const instance = this.#catalog.outlineOfLease(leaseId);
+      const instance = this.#catalog.headerOfLease(leaseId);
       if (instance) yield instance;
     }
   }
@@ -93,7 +99,7 @@ export class SourceInstances {
    * Returns the instances in the order in which they become `unknown`. The result can also have instances of other
    * owners, which the caller must skip. No instance may be added or removed during the iteration.
    */
-  *ordering(): Sliced<Iterable<Outline>> {
+  *ordering(): Sliced<Iterable<InstanceHeader>> {
     if (this.#host.counters.featureLevel < serviceOrderLevel) return this.all();
     if (this.size === this.#catalog.size) return this.#catalog.byService();
     const services = new Set<string>();
@@ -106,7 +112,7 @@ export class SourceInstances {
   }
 
   /** Lists an instance without an event. */
-  include(instance: Outline): void {
+  include(instance: InstanceHeader): void {
     this.#catalog.add(instance);
     this.#leaseIds.add(instance.leaseId);
     this.#bytes += bytesOf(instance.registration);
@@ -161,7 +167,7 @@ export class SourceInstances {
   }
 
   /** Gives a copy the new distance of its source. */
-  move(before: Outline, distance: number): void {
+  move(before: InstanceHeader, distance: number): void {
     const registration = asCopy(wholeOf(before.registration), distance);
     const instance = { ...before, registration, revision: ++this.#host.counters.revision };
     this.#replace(before, instance);
@@ -169,7 +175,7 @@ export class SourceInstances {
   }
 
   /** The instance gets no tombstone, because no process sends heartbeats for it. */
-  drop(instance: Outline, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): void {
+  drop(instance: InstanceHeader, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): void {
     this.#catalog.remove(instance);
     this.#leaseIds.delete(instance.leaseId);
     this.#bytes -= bytesOf(instance.registration);
@@ -182,15 +188,15 @@ export class SourceInstances {
    * An `unhealthy` instance keeps its status, because it would otherwise be preferred to other unhealthy instances.
    * @param presumes whether the instance keeps its traffic
    */
-  makeUnknown(before: Outline, reason: string | undefined, presumes = false): void {
+  makeUnknown(before: InstanceHeader, reason: string | undefined, presumes = false): void {
     if (!isTakenAsUp(before)) return;
-    const unknown: Outline = { ...before, status: 'unknown', revision: ++this.#host.counters.revision };
+    const unknown: InstanceHeader = { ...before, status: 'unknown', revision: ++this.#host.counters.revision };
     const instance = withPresumption(unknown, presumes ? presumptionOf(before) : undefined);
     this.#replace(before, instance);
     this.#host.record(before.status === 'up' ? 'status' : 'updated', instance, before, undefined, reason);
   }
 
-  #replace(before: Outline, after: Outline): void {
+  #replace(before: InstanceHeader, after: InstanceHeader): void {
     this.#catalog.replace(before, after);
     if (before.registration !== after.registration)
       this.#bytes += bytesOf(after.registration) - bytesOf(before.registration);

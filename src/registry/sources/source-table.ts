@@ -25,8 +25,8 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Command, CommandRefusal, ExpiryItem } from '../../model/machine.ts';
-import type { Outline } from '../../model/outline.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type {
   ChangeSourceCommand,
@@ -158,8 +158,8 @@ export class SourceTable {
     for (const row of this.#rows.values()) {
       if (presumes && row.source.trustedAtMs !== null) {
         row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs, isStale: true };
-        const isUp = ({ status }: Outline): boolean => status === 'up';
-        const presume = (instance: Outline): void => row.instances.makeUnknown(instance, reason, true);
+        const isUp = ({ status }: InstanceHeader): boolean => status === 'up';
+        const presume = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason, true);
         yield* sweeping(row, yield* row.instances.ordering(), isUp, presume, Number.POSITIVE_INFINITY);
       } else yield* this.#distrusting(row, reason, Number.POSITIVE_INFINITY);
     }
@@ -174,7 +174,7 @@ export class SourceTable {
   }
 
   /** Lists the instance of a source in the catalog in which it belongs. */
-  restoreInstance(instance: Outline): void {
+  restoreInstance(instance: InstanceHeader): void {
     const { name, id, source = '', datacenter, distance } = instance.registration;
     const row = this.#rows.get(source);
     if (!row) throw new Error(`The snapshot is damaged: the source of '${name}/${id}' is missing.`);
@@ -234,7 +234,7 @@ export class SourceTable {
     };
     this.#rows.set(name, row);
     if (distance !== undefined) {
-      const needsMove = ({ registration }: Outline): boolean => registration.distance !== distance;
+      const needsMove = ({ registration }: InstanceHeader): boolean => registration.distance !== distance;
       if (!(yield* sweeping(row, row.instances.all(), needsMove, (copy) => row.instances.move(copy, distance))))
         return unfinished;
     }
@@ -289,8 +289,8 @@ export class SourceTable {
   /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
   *#endingPresumptions(row: Row): Sliced<void> {
     const reason = writeReason({ kind: 'source-silent-since-restart', source: row.source.name });
-    const isPresumed = ({ presumed }: Outline): boolean => presumed !== undefined;
-    const doubt = (instance: Outline): void => row.instances.makeUnknown(instance, reason);
+    const isPresumed = ({ presumed }: InstanceHeader): boolean => presumed !== undefined;
+    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
     yield* sweeping(row, yield* row.instances.ordering(), isPresumed, doubt);
   }
 
@@ -329,7 +329,7 @@ export class SourceTable {
   *#distrusting(row: Row, reason: string | undefined, limit?: number): Sliced<boolean> {
     const deadlinesIndex = this.#host.counters.entryIndex;
     row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
-    const doubt = (instance: Outline): void => row.instances.makeUnknown(instance, reason);
+    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
     return yield* sweeping(row, yield* row.instances.ordering(), isTakenAsUp, doubt, limit);
   }
 
@@ -342,7 +342,7 @@ export class SourceTable {
   *#removing(row: Row, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): Sliced<boolean> {
     // A holder that returns after a part was removed must compare all instances again.
     row.source = { ...row.source, deadlinesIndex: this.#host.counters.entryIndex, holder: null };
-    const drop = (instance: Outline): void => row.instances.drop(instance, type, actor, reason);
+    const drop = (instance: InstanceHeader): void => row.instances.drop(instance, type, actor, reason);
     if (!(yield* sweeping(row, row.instances.all(), () => true, drop))) return false;
     this.#rows.delete(row.source.name);
     this.#host.copies.delete(row.source.name);
@@ -360,9 +360,9 @@ export class SourceTable {
  */
 function* sweeping(
   { source }: Row,
-  instances: Iterable<Outline>,
-  needsChange: (instance: Outline) => boolean,
-  change: (instance: Outline) => void,
+  instances: Iterable<InstanceHeader>,
+  needsChange: (instance: InstanceHeader) => boolean,
+  change: (instance: InstanceHeader) => void,
   limit = source.distance === undefined ? Number.POSITIVE_INFINITY : maxCopiesPerEntry,
 ): Sliced<boolean> {
   let [changed, skipped] = [0, 0];

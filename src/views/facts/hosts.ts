@@ -3,9 +3,9 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { Silence } from '../../model/overview.ts';
 import { describingRefusals, listingNodeProblems } from '../nodes.ts';
 import { findingSilences } from '../silences.ts';
@@ -70,7 +70,7 @@ export class Hosts {
   *#findingProblems({ listed, covers }: Scene, lost: readonly Loss[]): Sliced<Map<NodeProblem, readonly Loss[]>> {
     const [problems, found] = [yield* this.listingNodeProblems(), new Map<NodeProblem, readonly Loss[]>()];
     const byPlace = new Map<string | undefined, Loss[]>();
-    for (const { registration } of problems.length > 0 ? (listed?.outlines() ?? []) : []) {
+    for (const { registration } of problems.length > 0 ? (listed?.headers() ?? []) : []) {
       if (slice.isOver()) yield;
       if (covers(registration.metadata.environment)) byPlace.set(nodeNameOf(wholeOf(registration)), []);
     }

@@ -14,7 +14,7 @@ import {
   type Verdict,
   verdictsOf,
 } from '../../model/verdict.ts';
-import { outlineOf } from '../../registry/catalog/packed-events.ts';
+import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import { graceMs } from '../../roster/roster.ts';
@@ -83,7 +83,7 @@ export class Facts {
     const events: RegistryEvent[] = [];
     for (const event of this.#records.history.ofService(service)) {
       if (slice.isOver()) yield;
-      if (concernsRosters(outlineOf(event)) && events.push(event) === maxEvents) break;
+      if (concernsRosters(eventHeaderOf(event)) && events.push(event) === maxEvents) break;
     }
     return events.reverse();
   }
@@ -97,7 +97,7 @@ export class Facts {
     const events: RegistryEvent[] = [];
     for (const event of all) {
       if (slice.isOver()) yield;
-      if (covers(outlineOf(event).instance.registration.metadata.environment)) events.push(event);
+      if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) events.push(event);
     }
     return { ...this.#records, service, verdict, covers, listed, roster, events };
   }

@@ -19,11 +19,11 @@ export function* findingInstanceFacts(scene: Scene): Sliced<Found[]> {
   const beginnings = yield* findingBeginnings(scene.events);
   const losses: Loss[] = [];
   const warned = new Map<string, Instance[]>();
-  for (const outline of listed?.sortedOutlines(true) ?? []) {
+  for (const header of listed?.sortedHeaders(true) ?? []) {
     if (slice.isOver()) yield;
-    const hasWarning = conditionOf(outline).health === 'warning';
-    if ((isServing(outline) && !hasWarning) || !covers(outline.registration.metadata.environment)) continue;
-    const instance = instanceOf(outline);
+    const hasWarning = conditionOf(header).health === 'warning';
+    if ((isServing(header) && !hasWarning) || !covers(header.registration.metadata.environment)) continue;
+    const instance = instanceOf(header);
     losses.push(...lossesOfListed(instance, scene, beginnings));
     const output = instance.checks?.find(({ status }) => status === 'warning')?.output ?? '';
     if (hasWarning && !warned.get(output)?.push(instance)) warned.set(output, [instance]);

@@ -2,7 +2,7 @@
 
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { Testimony } from '../../model/causes/call-reports.ts';
-import type { MetadataOutline } from '../../model/outline.ts';
+import type { MetadataHeader } from '../../model/instance-header.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import { describingCalls, sentencesOnCalls } from '../verdict/call-texts.ts';
 import { append, callerKeyOf } from '../verdict/calls.ts';
@@ -56,7 +56,7 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
   const namesByWords = new Map<string, string[]>();
   for (const name of names) {
     if (slice.isOver(longStep)) yield;
-    const [first] = scene.catalog.service(name)?.outlines() ?? [];
+    const [first] = scene.catalog.service(name)?.headers() ?? [];
     for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
     if (name === scene.service) continue;
     const whole = yield* verdicts.judgingOnce(name);
@@ -76,9 +76,9 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
   }));
 }
 
-function metadataOf({ events, listed, covers }: Scene): MetadataOutline | undefined {
+function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefined {
   const latest = events.at(-1)?.instance.registration.metadata;
-  for (const { registration } of latest ? [] : (listed?.outlines() ?? []))
+  for (const { registration } of latest ? [] : (listed?.headers() ?? []))
     if (covers(registration.metadata.environment)) return registration.metadata;
   return latest;
 }

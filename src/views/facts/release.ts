@@ -12,7 +12,7 @@ export function* findingRelease(
   others: readonly Found[],
 ): Sliced<Found[]> {
   const [running, known] = [new Set<string>(), new Set<string>()];
-  for (const { registration, revision } of events[0] ? (listed?.outlines() ?? []) : []) {
+  for (const { registration, revision } of events[0] ? (listed?.headers() ?? []) : []) {
     if (slice.isOver()) yield;
     if (!covers(registration.metadata.environment)) continue;
     running.add(registration.version);

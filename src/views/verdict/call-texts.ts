@@ -109,7 +109,7 @@ export function* findingPastCalls(
   for (const testimony of [...(calls?.witnesses.about(service) ?? [])]) {
     if (slice.isOver()) yield;
     const { id, lease_id, failures, caller } = testimony;
-    const { environment = asked } = catalog.service(service)?.outlineOf(id)?.registration.metadata ?? caller;
+    const { environment = asked } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
     const isAlarm = isAlarming(testimony, calls?.nowMs ?? 0) && servingSubjectOf(catalog, testimony);
     if (failures > 0 && !isAlarm && (!asked || environment === asked))
       append(byRegistration, `${id}/${lease_id}`, testimony);

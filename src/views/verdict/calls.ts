@@ -8,7 +8,7 @@ import {
   type Testimony,
   type Witnesses,
 } from '../../model/causes/call-reports.ts';
-import type { Outline } from '../../model/outline.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Environment } from '../../model/records.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -48,8 +48,11 @@ export function callerKeyOf({ caller }: Testimony): string {
 }
 
 /** Returns the called instance if it serves, and has not registered again. */
-export function servingSubjectOf(catalog: ReadonlyCatalog, { name, id, lease_id }: Testimony): Outline | undefined {
-  const instance = catalog.service(name)?.outlineOf(id);
+export function servingSubjectOf(
+  catalog: ReadonlyCatalog,
+  { name, id, lease_id }: Testimony,
+): InstanceHeader | undefined {
+  const instance = catalog.service(name)?.headerOf(id);
   return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
 }
 
@@ -126,7 +129,7 @@ function addFindings(
 ): void {
   for (const { testimony, environment } of heard) {
     const { name, caller, failures } = testimony;
-    const own = catalog.service(caller.name)?.outlineOf(caller.id)?.registration.metadata ?? caller;
+    const own = catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller;
     if (cutOffFrom.has(name)) {
       append(findings, caller.name, { role: 'cut_off', testimony, environment: own.environment });
       append(findings, name, { role: 'excused', testimony, environment });

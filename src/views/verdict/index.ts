@@ -253,7 +253,7 @@ export class Verdicts {
     for (const [region, catalog] of this.#records.copies?.all() ?? []) {
       const copied = catalog.service(service);
       if (!copied) continue;
-      const [first] = copied.outlines();
+      const [first] = copied.headers();
       const tallies = yield* tallying(copied);
       const tally = reachedAmong([...tallies], environment, ([each]) => each)[0]?.[1];
       if (!tally) continue;

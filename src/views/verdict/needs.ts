@@ -55,7 +55,7 @@ export function keyOfNeeds(catalog: ReadonlyCatalog, name: string): string | nul
 /** The instances are read, because only those in staging may have the dependency, for example for a new feature. */
 function* addingNeedsOf(dependent: ListedService, name: string, needs: Environments): Sliced<void> {
   const open = new Set(environmentsOf(dependent).filter((each) => !needs.has(each)));
-  for (const instance of dependent.outlines()) {
+  for (const instance of dependent.headers()) {
     const { environment, dependencies = [] } = instance.registration.metadata;
     if (dependencies.includes(name) && open.delete(environment)) needs.add(environment);
     if (open.size === 0) return;

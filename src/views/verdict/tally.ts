@@ -4,10 +4,10 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import { TopN } from '../../base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
 import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
+import { wholeOf } from '../../model/instance-header.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
-import type { Outline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
@@ -78,7 +78,7 @@ export function isPlainlyUp(service: ListedService): boolean {
   if (service.hasCandidates || service.draining > 0) return false;
   if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
   if (counts.up < size || (largest > 0 && largest < size)) return false;
-  for (const instance of service.outlines()) return isReturnedEverywhere(instance, size);
+  for (const instance of service.headers()) return isReturnedEverywhere(instance, size);
   return false;
 }
 
@@ -100,7 +100,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
   const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
   const tightest = yield* findingTightest(service);
-  for (const instance of service.outlines()) {
+  for (const instance of service.headers()) {
     const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
@@ -132,7 +132,7 @@ type Minimum = Pick<Tally, 'minUp' | 'counting'>;
 function* findingTightest(service: ListedService): Sliced<Tightest> {
   if (!service.declaresMinimum || !service.clashingSpellings()) return undefined;
   const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined }>();
-  for (const instance of service.outlines()) {
+  for (const instance of service.headers()) {
     const [environment, spelling] = [environmentOf(instance), instance.registration.consulName];
     const key = `${environment} ${spelling ?? ''}`;
     const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0 };
@@ -145,7 +145,7 @@ function* findingTightest(service: ListedService): Sliced<Tightest> {
   return new Map(guarded.map((group) => [group.environment, group]));
 }
 
-function countForMinimum(instance: Outline, minimum: Minimum): void {
+function countForMinimum(instance: InstanceHeader, minimum: Minimum): void {
   const { serves, countsTowardsMinimum } = standingOf(instance);
   minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
   if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))

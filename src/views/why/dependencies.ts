@@ -1,5 +1,5 @@
 import { type Sliced, slice } from '../../base/slices.ts';
-import type { Outline } from '../../model/outline.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import type { Copies } from '../../registry/sources/copies.ts';
 import type { Budget } from './event-reader.ts';
@@ -105,7 +105,7 @@ async function findFailedBefore(
   return undefined;
 }
 
-export function dependenciesOf(instance: Outline | undefined): readonly string[] {
+export function dependenciesOf(instance: InstanceHeader | undefined): readonly string[] {
   return instance?.registration.metadata.dependencies ?? [];
 }
 
@@ -130,7 +130,7 @@ function* findingServingRegion(
   const caller = instance.registration.metadata.environment;
   for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
     const copied = catalog.service(service);
-    for (const copy of copied?.outlines() ?? []) {
+    for (const copy of copied?.headers() ?? []) {
       const isUsed = !caller || isReached(copy.registration.metadata.environment, caller, !!copied?.sizeIn(caller));
       if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
       if (slice.isOver()) yield;

@@ -141,10 +141,10 @@ function guessesFromCalls({ verdict, facts, records, inquiry }: Present): { caus
   const failing = new Set(
     heard.flatMap((each) => (hasMostlyFailed(each) && nowMs - each.atMs < currentMs ? each.id : [])),
   );
-  const outlineOf = (id = '') => records.catalog.service(inquiry.service)?.outlineOf(id);
-  const { environment } = outlineOf(instances[0])?.registration.metadata ?? {};
+  const headerOf = (id = '') => records.catalog.service(inquiry.service)?.headerOf(id);
+  const { environment } = headerOf(instances[0])?.registration.metadata ?? {};
   const survivors = heard.flatMap(({ id, lease_id, failures }) => {
-    const other = failing.has(id) ? undefined : outlineOf(id);
+    const other = failing.has(id) ? undefined : headerOf(id);
     const isComparable = other && isServing(other) && other.registration.metadata.environment === environment;
     return isComparable && (failures > 0 || other.leaseId === lease_id) ? id : [];
   });
@@ -158,7 +158,7 @@ function guessesFromCalls({ verdict, facts, records, inquiry }: Present): { caus
   }
   const { event } = own.find(({ release }) => release)?.release ?? {};
   const hasVersion = (id: string): boolean =>
-    outlineOf(id)?.registration.version === event?.instance.registration.version;
+    headerOf(id)?.registration.version === event?.instance.registration.version;
   const hasSurvivor = survivors.some(hasVersion);
   if (event && Math.abs(Date.parse(since) - event.atMs) <= shortlyMs && instances.every(hasVersion) && !hasSurvivor)
     guesses.push({ cause: 'release', text: `That release ${path ? 'can also be the' : 'is the likely'} cause.` });

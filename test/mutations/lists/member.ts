@@ -128,7 +128,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: 29,
     title: 'A new leader does not see the leases that it inherits',
     file: 'src/member/leases/lease-keeper.ts',
-    search: 'const inherited = state.catalog.outlines()[Symbol.iterator]();',
+    search: 'const inherited = state.catalog.headers()[Symbol.iterator]();',
     replacement: 'const inherited = null;',
     caughtBy: [{ test: 'test/member/leases/lease-keeper.test.ts' }, { simulatorSeeds: 30 }],
   },

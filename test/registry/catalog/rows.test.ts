@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { isStatusOnly } from '../../../src/history/watching.ts';
+import type { RegistrationHeader } from '../../../src/model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
-import type { RegistrationOutline } from '../../../src/model/outline.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { LeaseTable } from '../../../src/registry/catalog/lease-table.ts';
 import { instanceOf, pack } from '../../../src/registry/catalog/packed-registration.ts';
@@ -82,6 +82,6 @@ test.each([{ tags: ['staging'] }, { metadata: { tags: 'staging' } }])(
 // The type check runs these assertions.
 test('the compiler rejects a spread of getters, and hides the addresses of a profile', () => {
   expectTypeOf((event: RegistryEvent) => ({ ...event })).returns.not.toHaveProperty('instance');
-  expectTypeOf((outline: RegistrationOutline) => ({ ...outline })).returns.not.toHaveProperty('name');
+  expectTypeOf((header: RegistrationHeader) => ({ ...header })).returns.not.toHaveProperty('name');
   expectTypeOf<Profile['interfaces']>().toBeUnknown();
 });

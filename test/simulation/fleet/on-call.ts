@@ -21,8 +21,8 @@ interface Watched {
   readonly cause: CauseTrue | null;
   readonly calls: WitnessesHeard;
   readonly why: WhyComplete;
-  /** The story repeats the reports only when this outline of them changes. */
-  outline: string;
+  /** The story repeats the reports only when this header of them changes. */
+  header: string;
 }
 
 /** Looks at the reports all day, has them judged, and writes them into the story beside the truth. */
@@ -40,7 +40,7 @@ export class OnCall {
       cause: promises.includes(5) ? new CauseTrue(fleet, service) : null,
       calls: new WitnessesHeard(fleet, service),
       why: new WhyComplete(fleet, service),
-      outline: '',
+      header: '',
     }));
     fleet.every(lookEveryMs, () => this.#look().catch(expectRefusal));
   }
@@ -85,9 +85,9 @@ export class OnCall {
       if (cause) calls.judgeCause(reports);
     }
     const facts = truthText(capacity.places);
-    const outline = [facts, reports.verdict?.state, reports.verdict?.serving, reports.why.cause].join();
-    if (outline !== watched.outline || story.breaches.length > breaches)
+    const header = [facts, reports.verdict?.state, reports.verdict?.serving, reports.why.cause].join();
+    if (header !== watched.header || story.breaches.length > breaches)
       story.tell(`${service.label}: ${facts}\n${reportsText(reports)}`);
-    watched.outline = outline;
+    watched.header = header;
   }
 }

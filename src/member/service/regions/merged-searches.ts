@@ -4,9 +4,9 @@
  */
 
 import { longStep, type Sliced, slice, sorting } from '../../../base/slices.ts';
+import type { InstanceHeader } from '../../../model/instance-header.ts';
 import type { Instance } from '../../../model/machine.ts';
 import { HealthyFirst } from '../../../model/maintenance.ts';
-import type { Outline } from '../../../model/outline.ts';
 import { isPreferredToAllCopies, nearestInstances } from '../../../model/regions/nearest.ts';
 import type { InstanceFilter, InstanceKey } from '../../../model/service.ts';
 import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
@@ -43,7 +43,7 @@ export function* mergingService(
 function isKnownToStayLocal({ catalog, filter }: Search, name: string): boolean {
   const test = new RowFilter(filter);
   let left = 16;
-  for (const row of catalog.service(name)?.outlines() ?? []) {
+  for (const row of catalog.service(name)?.headers() ?? []) {
     if (test.matches(row.registration, row) && isPreferredToAllCopies(row)) return true;
     if (--left === 0) break;
   }
@@ -75,10 +75,10 @@ export function* selectingNearest(searches: readonly Search[], page: Page): Slic
   const lists = searches.flatMap(({ catalog, filter }) =>
     (filter.services === undefined ? catalog.names : [...new Set(filter.services)])
       .filter((name) => name.startsWith(filter.name ?? ''))
-      .map((name) => ({ name, filter, instances: catalog.service(name)?.sortedOutlines(true) ?? [] })),
+      .map((name) => ({ name, filter, instances: catalog.service(name)?.sortedHeaders(true) ?? [] })),
   );
   const inOrder = yield* sorting(lists, (a, b) => compare(a.name, b.name));
-  let found: Outline[] = [];
+  let found: InstanceHeader[] = [];
   for (const [at, { name, filter, instances }] of inOrder.entries()) {
     const test = new RowFilter(filter);
     for (const instance of instances) {

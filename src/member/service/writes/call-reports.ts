@@ -6,7 +6,7 @@ import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-lim
 import type { Caller, InstanceCalls } from '../../../model/causes/call-reports.ts';
 import { environments as allEnvironments } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import { wholeOf } from '../../../model/outline.ts';
+import { wholeOf } from '../../../model/instance-header.ts';
 import { isReached } from '../../../model/selector/reach.ts';
 import type { InstanceKey, ServedOptions } from '../../../model/service.ts';
 import { parseCallReport } from '../../../model/validation/call-report-request.ts';
@@ -43,7 +43,7 @@ function checkCaller({ catalog }: State, caller: Caller, { environments, onNode 
     const message = `This token may report only for callers in ${environments.join(' or ')}. Set the environment of the caller, or use another token.`;
     throw new RegistryError('forbidden', message, { field: 'caller.environment' });
   }
-  const listed = catalog.outlineOf(caller.name, caller.id)?.registration;
+  const listed = catalog.headerOf(caller.name, caller.id)?.registration;
   if (!listed) return;
   const crossing = environments && crossingOf(environments, listed);
   if (crossing) throw outsideEnvironments(caller, crossing, environments);
@@ -54,7 +54,7 @@ function checkCaller({ catalog }: State, caller: Caller, { environments, onNode 
 /** Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. */
 function reachedInstance(state: State, { environment }: Caller, { name, id }: InstanceCalls): InstanceKey | undefined {
   const service = state.catalog.service(name);
-  const listed = service?.outlineOf(id)?.registration;
+  const listed = service?.headerOf(id)?.registration;
   const tombstone = listed ? undefined : state.tombstone(name, id);
   if (environment === undefined) return listed ?? tombstone;
   const hasOwn = Boolean(service?.sizeIn(environment));

@@ -1,6 +1,6 @@
 /**
- * An outline is the part of an instance that the registry knows without parsing its registration. Code that runs for
- * every heartbeat, every event or every instance takes outlines. Each `Instance` is also an outline of itself.
+ * A header is the part of an instance that the registry knows without parsing its registration. Code that runs for
+ * every heartbeat, every event or every instance takes headers. Each `Instance` is also a header of itself.
  */
 
 import type { Check } from './checks/checks.ts';
@@ -8,15 +8,15 @@ import type { Instance, RegistryEvent } from './machine.ts';
 import type { Metadata, Registration } from './records.ts';
 
 /** This type is an interface, so that the compiler does not accept it where the whole metadata is needed. */
-export interface MetadataOutline extends Pick<Metadata, 'tags' | 'dependencies' | 'environment' | 'region' | 'owner'> {
+export interface MetadataHeader extends Pick<Metadata, 'tags' | 'dependencies' | 'environment' | 'region' | 'owner'> {
   readonly min_up?: Metadata[string];
 }
 
 /** A packed registration has getters. This class makes the compiler reject its spread, as `EventGetters` does for events. */
-declare class OutlineGetters {
+declare class HeaderGetters {
   get name(): string;
   get version(): string;
-  get metadata(): MetadataOutline;
+  get metadata(): MetadataHeader;
   get ttl(): Registration['ttl'];
 }
 
@@ -24,19 +24,19 @@ declare class OutlineGetters {
  * Each field except the id is part of the profile that similar instances share. So a further field needs a feature level,
  * and a value that differs for each instance would end all sharing.
  */
-export interface RegistrationOutline
-  extends OutlineGetters,
+export interface RegistrationHeader
+  extends HeaderGetters,
     Pick<Registration, 'id' | 'permanent' | 'candidate' | 'confirms_handover'>,
     Pick<Registration, 'source' | 'datacenter' | 'distance' | 'reported'> {
   readonly checks?: readonly Pick<Check, 'type' | 'remove_after'>[] | undefined;
-  /** Parses the registration. Only an outline that is not a registration itself has this method. */
+  /** Parses the registration. Only a header that is not a registration itself has this method. */
   unpack?(): Registration;
   /** Parses only these two fields, which are a small part of what a host agent registers. */
   locate?(): Pick<Registration, 'interfaces' | 'metadata'>;
 }
 
 /** The fields that a registration and its profile have in common. */
-export interface SharedFields extends Omit<RegistrationOutline, 'id' | 'unpack' | 'locate'> {
+export interface SharedFields extends Omit<RegistrationHeader, 'id' | 'unpack' | 'locate'> {
   /** The addresses of a profile are empty, so this type hides them. Use `interfaceTypesOf` or `hasInterface`. */
   readonly interfaces: unknown;
 }
@@ -45,17 +45,17 @@ export const interfaceTypesOf = ({ interfaces }: SharedFields): string[] => Obje
 
 export const hasInterface = ({ interfaces }: SharedFields, type: string) => Object.hasOwn(interfaces as object, type);
 
-/** Returns the registration of an outline, which may have to be parsed. */
-export function wholeOf(outline: RegistrationOutline): Registration {
-  return outline.unpack?.() ?? (outline as Registration);
+/** Returns the registration of a header, which may have to be parsed. */
+export function wholeOf(header: RegistrationHeader): Registration {
+  return header.unpack?.() ?? (header as Registration);
 }
 
-export interface Outline<Known extends RegistrationOutline = RegistrationOutline>
+export interface InstanceHeader<Known extends RegistrationHeader = RegistrationHeader>
   extends Omit<Instance, 'registration'> {
   readonly registration: Known;
 }
 
-export interface EventOutline extends Omit<RegistryEvent, 'instance' | 'previous'> {
-  readonly instance: Outline;
-  readonly previous: Outline | null;
+export interface EventHeader extends Omit<RegistryEvent, 'instance' | 'previous'> {
+  readonly instance: InstanceHeader;
+  readonly previous: InstanceHeader | null;
 }
