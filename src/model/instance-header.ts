@@ -46,7 +46,7 @@ export const interfaceTypesOf = ({ interfaces }: SharedFields): string[] => Obje
 export const hasInterface = ({ interfaces }: SharedFields, type: string) => Object.hasOwn(interfaces as object, type);
 
 /** Returns the registration of a header, which may have to be parsed. */
-export function wholeOf(header: RegistrationHeader): Registration {
+export function unpackRegistration(header: RegistrationHeader): Registration {
   return header.unpack?.() ?? (header as Registration);
 }
 

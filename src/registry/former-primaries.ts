@@ -7,7 +7,7 @@
 import type { Sliced } from '../base/slices.ts';
 import { isProbed } from '../model/checks/checks.ts';
 import type { InstanceHeader } from '../model/instance-header.ts';
-import { wholeOf } from '../model/instance-header.ts';
+import { unpackRegistration } from '../model/instance-header.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
 import type { Registration } from '../model/records.ts';
@@ -31,7 +31,7 @@ export function* findingFormerPrimaries(
   const isDoubted = (instance: InstanceHeader): boolean => {
     const { presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
-    const registration = wholeOf(instance.registration);
+    const registration = unpackRegistration(instance.registration);
     // A leader still holds its own election, the locks of a source's instances are in another system, and nobody calls a node.
     if (leaderToken !== undefined || registration.source || isNodeInstance(registration)) return false;
     const fromMs = leaseMs - unobservedMs(registration);

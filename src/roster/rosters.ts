@@ -1,7 +1,7 @@
 import { ReportGuard } from '../base/report-guard.ts';
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
 import { siteOfHeader } from '../model/drains/addresses.ts';
-import { type EventHeader, type InstanceHeader, wholeOf } from '../model/instance-header.ts';
+import { type EventHeader, type InstanceHeader, unpackRegistration } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent, RosterPart } from '../model/machine.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
@@ -209,7 +209,7 @@ export class Rosters {
         roster.servingSinceMs = instance.registeredAtMs;
       this.#table.changed(roster);
     } else {
-      const seen = observationOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs);
+      const seen = observationOfListed({ ...instance, registration: unpackRegistration(instance.registration) }, nowMs);
       this.#tell(roster, { type: 'listed', atMs: nowMs, seen });
     }
   }

@@ -4,7 +4,7 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import { clashText } from '../model/consul/spellings.ts';
 import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
-import { wholeOf } from '../model/instance-header.ts';
+import { unpackRegistration } from '../model/instance-header.ts';
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
@@ -80,7 +80,7 @@ export class Mentions {
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
     for (const { registration, maintenance } of listed.headers()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
-      if (isOwn) this.#drained.take({ registration: wholeOf(registration), maintenance });
+      if (isOwn) this.#drained.take({ registration: unpackRegistration(registration), maintenance });
       if (slice.isOver()) yield;
     }
   }

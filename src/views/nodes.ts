@@ -7,7 +7,7 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
 import { keyOfNode } from '../model/compat.ts';
-import { wholeOf } from '../model/instance-header.ts';
+import { unpackRegistration } from '../model/instance-header.ts';
 import type { Instance } from '../model/machine.ts';
 import type { NodeProblem } from '../model/nodes/node-problems.ts';
 import {
@@ -188,7 +188,7 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
     const nodes = new Set<string>();
     for (const instance of standsForNodes(service.name) ? [] : service.headers()) {
       if (slice.isOver()) yield;
-      const node = instance.status === 'unhealthy' ? nodeNameOf(wholeOf(instance.registration)) : undefined;
+      const node = instance.status === 'unhealthy' ? nodeNameOf(unpackRegistration(instance.registration)) : undefined;
       if (node !== undefined) nodes.add(node);
     }
     for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);

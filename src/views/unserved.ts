@@ -2,7 +2,7 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
 import type { InstanceHeader } from '../model/instance-header.ts';
-import { wholeOf } from '../model/instance-header.ts';
+import { unpackRegistration } from '../model/instance-header.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Unserved } from '../model/overview.ts';
@@ -32,7 +32,7 @@ const always = () => true;
 const canList: Readonly<Record<TrafficInterface, (instance: InstanceHeader) => boolean>> = {
   clients: always,
   dns: hasPort,
-  xds: ({ registration }) => xdsEndpointOf(wholeOf(registration).interfaces) !== null,
+  xds: ({ registration }) => xdsEndpointOf(unpackRegistration(registration).interfaces) !== null,
   consul: hasPort,
   prometheus: hasPort,
   mcp: always,
@@ -128,6 +128,6 @@ function inElectionOf(environment: Environment | undefined): IsIncluded {
 }
 
 function hasPort({ registration }: InstanceHeader): boolean {
-  const { compat, interfaces } = wholeOf(registration);
+  const { compat, interfaces } = unpackRegistration(registration);
   return compat !== undefined || endpointsOf(interfaces).length > 0;
 }

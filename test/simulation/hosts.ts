@@ -5,7 +5,7 @@ import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/b
 import { Member } from '../../src/member/member.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
 import { RegistryError } from '../../src/model/errors.ts';
-import { wholeOf } from '../../src/model/instance-header.ts';
+import { unpackRegistration } from '../../src/model/instance-header.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
 import type { Registration } from '../../src/model/records.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
@@ -351,5 +351,5 @@ export async function captureIn(backup: Buffer): Promise<RegistryCapture> {
 }
 
 async function instancesIn(backup: Buffer): Promise<readonly Listed[]> {
-  return Array.from((await captureIn(backup)).instances, ({ registration }) => wholeOf(registration));
+  return Array.from((await captureIn(backup)).instances, ({ registration }) => unpackRegistration(registration));
 }

@@ -4,7 +4,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { owningNodeOf } from '../access/node-limits.ts';
 import { needsHeartbeats } from '../checks/checks.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
-import { type InstanceHeader, wholeOf } from '../instance-header.ts';
+import { type InstanceHeader, unpackRegistration } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
 import { holdersOf } from '../maintenance.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
@@ -35,7 +35,7 @@ export function siteOf(instance: Located): string | undefined {
 
 /** Works like `siteOf`. Use it in a loop over a service, because it parses only what it needs. */
 export function siteOfHeader({ registration }: InstanceHeader): string | undefined {
-  return siteOf(registration.locate?.() ?? wholeOf(registration));
+  return siteOf(registration.locate?.() ?? unpackRegistration(registration));
 }
 
 /** Returns the site of an instance without its port. It identifies no process, and only shows where one may have returned. */

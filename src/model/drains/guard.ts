@@ -5,7 +5,7 @@
 
 import { meantByName } from '../consul/spellings.ts';
 import type { InstanceHeader } from '../instance-header.ts';
-import { type RegistrationHeader, wholeOf } from '../instance-header.ts';
+import { type RegistrationHeader, unpackRegistration } from '../instance-header.ts';
 import { instanceLabel } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
@@ -135,7 +135,7 @@ function shortfallOfSpelling(
     const counts = (each: AnyInstance): boolean =>
       isLocalIn(each, environment) && !isLeaving(each) && whyNotCounted(each) === null;
     if (instances.filter(counts).length < minimum)
-      return countOf(wholeOf(registrationOf(first)), instances, ids, requested);
+      return countOf(unpackRegistration(registrationOf(first)), instances, ids, requested);
   }
   return null;
 }
@@ -171,7 +171,7 @@ export function countOf(
   const counting = others.filter((each) => whyNotCounted(each) === null);
   const uncounted = others.filter((each) => whyNotCounted(each) !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
-  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf).map(wholeOf)]
+  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf).map(unpackRegistration)]
     .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : instanceLabel(each)] as const)
     .filter(([id, label]) => id !== label && label.length <= maxLabelCharacters);
   return {

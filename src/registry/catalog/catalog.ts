@@ -18,7 +18,7 @@ import { inOneGo, longStep, type Sliced, slice } from '../../base/slices.ts';
 import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { QueryableStatus, Registration } from '../../model/records.ts';
 import type { CatalogQuery, InstanceFilter, InstanceKey, ServiceSummary } from '../../model/service.ts';
@@ -461,6 +461,6 @@ export class Catalog {
 function packFor(service: ListedService, { registration }: InstanceHeader): PackedRegistration {
   const packed = pack(registration, service);
   if (packed !== registration)
-    objectCache.keepBriefly(packed, { registration: wholeOf(registration), instance: undefined });
+    objectCache.keepBriefly(packed, { registration: unpackRegistration(registration), instance: undefined });
   return packed;
 }

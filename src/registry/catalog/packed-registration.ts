@@ -3,7 +3,7 @@ import { type RegistrationTexts, textsOfRegistration } from '../../formats/insta
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
-import { interfaceTypesOf, wholeOf } from '../../model/instance-header.ts';
+import { interfaceTypesOf, unpackRegistration } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import type { Registration } from '../../model/records.ts';
@@ -172,7 +172,7 @@ export interface Peers {
 /** The values of the result depend only on the text of the registration, so they are equal on all members. */
 export function pack(header: RegistrationHeader, peers?: Peers): PackedRegistration {
   if (header instanceof PackedRegistration) return header;
-  const registration = wholeOf(header);
+  const registration = unpackRegistration(header);
   const { profile, middle, end } = partsLike(peers?.latest, registration) ?? partsOf(registration, peers);
   return new PackedRegistration({
     profile,
@@ -225,19 +225,19 @@ export function instanceOf(header: InstanceHeader): Instance {
 
 /** Returns what `instance-blocks.ts` stores for a registration, and parses nothing. */
 export function textsOf(header: RegistrationHeader): RegistrationTexts {
-  if (!(header instanceof PackedRegistration)) return textsOfRegistration(wholeOf(header));
+  if (!(header instanceof PackedRegistration)) return textsOfRegistration(unpackRegistration(header));
   const { start, end, profile } = header;
   return profile.sharesEnd ? { start, end } : { start: start + end, end: '' };
 }
 
 /** Works like `memoryOf`, and parses nothing. */
 export function memoryOfHeader(header: RegistrationHeader): number {
-  return header instanceof PackedRegistration ? header.memoryBytes : memoryOf(wholeOf(header));
+  return header instanceof PackedRegistration ? header.memoryBytes : memoryOf(unpackRegistration(header));
 }
 
 /** Works like `estimateIndexMemory`, and parses nothing. */
 export function indexMemoryOf(header: RegistrationHeader): number {
-  if (!(header instanceof PackedRegistration)) return estimateIndexMemory(wholeOf(header));
+  if (!(header instanceof PackedRegistration)) return estimateIndexMemory(unpackRegistration(header));
   // The estimate counts the interfaces, and reads no address.
   return estimateIndexMemory(header.profile as Profile & Pick<Registration, 'interfaces'>);
 }

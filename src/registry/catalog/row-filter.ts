@@ -1,4 +1,4 @@
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import { hasMetadata, matchesOwn, matchesShared } from '../../model/queries/filters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { servesInState } from '../../model/traffic.ts';
@@ -47,7 +47,7 @@ export class RowFilter {
       this.#end = text;
       this.#endMatches =
         this.#needles.every((needle) => text.includes(needle)) &&
-        hasMetadata(wholeOf(registration).metadata, this.#filter.metadata ?? {});
+        hasMetadata(unpackRegistration(registration).metadata, this.#filter.metadata ?? {});
     }
     return this.#endMatches;
   }

@@ -4,7 +4,7 @@ import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/dra
 import type { StoredRun } from '../../model/drains/runs.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import type { Stamp } from '../../model/machine.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
@@ -28,7 +28,7 @@ export function shortfallFor(
   for (const instance of instances) {
     const { id } = instance.registration;
     if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
-    const count = countOf(wholeOf(instance.registration), instances, ids, min_up);
+    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up);
     const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
     if (refusal) return refusal;
   }

@@ -2,7 +2,7 @@ import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import { inService } from '../../model/maintenance.ts';
 import type { ChangeType, Registration } from '../../model/records.ts';
@@ -168,7 +168,7 @@ export class SourceInstances {
 
   /** Gives a copy the new distance of its source. */
   move(before: InstanceHeader, distance: number): void {
-    const registration = asCopy(wholeOf(before.registration), distance);
+    const registration = asCopy(unpackRegistration(before.registration), distance);
     const instance = { ...before, registration, revision: ++this.#host.counters.revision };
     this.#replace(before, instance);
     this.#host.record('updated', instance, before, this.#actor);

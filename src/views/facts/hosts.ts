@@ -3,7 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { Silence } from '../../model/overview.ts';
@@ -72,7 +72,7 @@ export class Hosts {
     const byPlace = new Map<string | undefined, Loss[]>();
     for (const { registration } of problems.length > 0 ? (listed?.headers() ?? []) : []) {
       if (slice.isOver()) yield;
-      if (covers(registration.metadata.environment)) byPlace.set(nodeNameOf(wholeOf(registration)), []);
+      if (covers(registration.metadata.environment)) byPlace.set(nodeNameOf(unpackRegistration(registration)), []);
     }
     for (const loss of problems.length > 0 ? lost.filter(({ kind }) => isFailureKind(kind)) : []) {
       if (slice.isOver()) yield;

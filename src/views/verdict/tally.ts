@@ -5,7 +5,7 @@ import { TopN } from '../../base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
 import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
-import { wholeOf } from '../../model/instance-header.ts';
+import { unpackRegistration } from '../../model/instance-header.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Unserved } from '../../model/overview.ts';
@@ -109,7 +109,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
     // A node needs attention as a node (`views/nodes.ts`), so its own instance never counts against its service.
-    if (standsForNodes(service.name) && isNodeInstance(wholeOf(instance.registration))) {
+    if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
       plain.add(tally);
       if (standingOf(instance).serves) tally.serving++;
     } else count(instance, tally, tightest);
@@ -168,7 +168,7 @@ function count(instance: Row, tally: Tally, tightest: Tightest): void {
   }
   if (maintenance?.draining) {
     tally.drained ??= new TopN(maxDrained, isListedBefore);
-    tally.drained.take({ registration: wholeOf(registration), maintenance });
+    tally.drained.take({ registration: unpackRegistration(registration), maintenance });
     if (hasFailed && !isTerminating(instance)) tally.unhealthyInDrain++;
   }
   if (hasFailed && isTerminating(instance)) tally.terminating++;

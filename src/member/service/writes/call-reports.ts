@@ -6,7 +6,7 @@ import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-lim
 import type { Caller, InstanceCalls } from '../../../model/causes/call-reports.ts';
 import { environments as allEnvironments } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import { wholeOf } from '../../../model/instance-header.ts';
+import { unpackRegistration } from '../../../model/instance-header.ts';
 import { isReached } from '../../../model/selector/reach.ts';
 import type { InstanceKey, ServedOptions } from '../../../model/service.ts';
 import { parseCallReport } from '../../../model/validation/call-report-request.ts';
@@ -47,7 +47,7 @@ function checkCaller({ catalog }: State, caller: Caller, { environments, onNode 
   if (!listed) return;
   const crossing = environments && crossingOf(environments, listed);
   if (crossing) throw outsideEnvironments(caller, crossing, environments);
-  const refusal = onNode?.isOfToken && refusalOutsideNode(onNode, 'instance', owningNodeOf(wholeOf(listed)));
+  const refusal = onNode?.isOfToken && refusalOutsideNode(onNode, 'instance', owningNodeOf(unpackRegistration(listed)));
   if (refusal) throw refusal;
 }
 
