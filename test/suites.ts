@@ -201,7 +201,11 @@ interface OnRequest {
 
 /** Costly tests that the gate leaves to the long checks, `npm run test:long`. */
 export const onRequest: readonly OnRequest[] = [
-  { file: 'process/many-witnesses', coveredBy: ['history/witness-record', 'api/access/call-reports'], knownBug: null },
+  {
+    file: 'process/many-witnesses',
+    coveredBy: ['history/call-report-store', 'api/access/call-reports'],
+    knownBug: null,
+  },
   {
     file: 'simulation/simulation',
     titles: ['under the fresh seed', 'in several worlds under seed', 'which once caused a false alarm'],

@@ -28,12 +28,12 @@ import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../mode
 import type { Follower } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
+import { reportCalls } from './access/call-reports.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import { changeSource, deleteSource, openSource, sourcesOf } from './access/source-calls.ts';
-import { reportCalls } from './access/witness-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';

@@ -29,7 +29,7 @@ import type {
   InstanceWatchQuery,
   ServiceSummary,
 } from '../model/service.ts';
-import { type Witness, witnesses } from './by-name/witness.ts';
+import { type ReportingClient, reportingClients } from './by-name/reporting-client.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
 import type { Transport } from './calls/member.ts';
@@ -100,7 +100,7 @@ export class ManifestClient {
   readonly #heartbeats: HeartbeatBatches;
   readonly #finder: Finder;
   readonly #locks: ClientLocks;
-  readonly #witness: Witness;
+  readonly #reporting: ReportingClient;
   readonly #members: readonly string[];
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
@@ -125,8 +125,8 @@ export class ManifestClient {
     this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
     this.#locks = new ClientLocks(this.calls);
     this.#members = named;
-    this.#witness = { calls: this.calls, environment, reporters: new Map() };
-    witnesses.set(this, this.#witness);
+    this.#reporting = { calls: this.calls, environment, reporters: new Map() };
+    reportingClients.set(this, this.#reporting);
   }
 
   /**
@@ -229,7 +229,7 @@ export class ManifestClient {
   }
 
   #noteRegistered({ name, id }: Pick<InstanceRecord, 'name' | 'id'>, { metadata, permanent }: RegistrationBody): void {
-    if (!permanent) this.#witness.instance = { name, id, environment: longName(metadata?.environment) };
+    if (!permanent) this.#reporting.instance = { name, id, environment: longName(metadata?.environment) };
   }
 
   #keptAs(target: Partial<HeartbeatTarget>): KeptRegistration | undefined {
@@ -349,7 +349,7 @@ export class ManifestClient {
   follow(filter: InstanceFilter = {}, options: FollowOptions = {}): ServiceView {
     checkOnlyFilters(filter);
     const view = new ServiceView(this.calls, queryCopy(filter), options, this.#environmentFor(filter));
-    witnesses.set(view, this.#witness);
+    reportingClients.set(view, this.#reporting);
     return view;
   }
 

@@ -168,7 +168,7 @@ export interface MemberReport {
   /** The client that had most of the waiting work while the sender slowed the lease clock; empty for none. */
   readonly busiestClient?: string;
   /** What callers have reported to the sender about failed calls. */
-  readonly testimonies?: readonly ReportedTestimony[];
+  readonly testimonies?: readonly WireCallReport[];
   /** The heartbeats that the sender has refused in the last seconds. */
   readonly refusedHeartbeats?: readonly ReportedRefusal[];
 }
@@ -375,8 +375,8 @@ export interface Transport {
  */
 export const PROTOCOL_VERSION = 6;
 
-/** The message `Testimony` of `raft.proto`. */
-type ReportedTestimony = Readonly<
+/** The message `StoredCallReport` of `raft.proto`. */
+type WireCallReport = Readonly<
   Record<
     'callerName' | 'callerId' | 'environment' | 'address' | 'client' | 'sender' | 'name' | 'id' | 'failure',
     string

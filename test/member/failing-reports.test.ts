@@ -2,8 +2,8 @@
 
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { CallReportStore } from '../../src/history/call-report-store.ts';
 import { History } from '../../src/history/history.ts';
-import { WitnessRecord } from '../../src/history/witness-record.ts';
 import { restoreInto } from '../../src/member/backup/backup-files.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { ClientShares } from '../../src/member/service/client-shares.ts';
@@ -74,7 +74,7 @@ test.each<[string, string, object]>([
   ['listeners', 'applied', ReplacementDetector.prototype],
   ['listeners', 'ended', ClientShares.prototype],
   ['status', 'tick', AdviceLog.prototype],
-  ['status', 'takeNews', WitnessRecord.prototype],
+  ['status', 'takeGossip', CallReportStore.prototype],
   ['metrics', 'writeCompleted', silentMetrics],
 ])(
   'while the part %s fails in every call of %s, a cluster registers, expires, restarts and restores',

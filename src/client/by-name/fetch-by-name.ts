@@ -12,8 +12,8 @@ import { callService } from './fetch-call.ts';
 import { followRedirects, type Hop, isRedirected } from './fetch-redirects.ts';
 import { optionsOf, withMark } from './fetch-requests.ts';
 import { FollowedServices, type Follower, servicesInView } from './followed-services.ts';
+import { reporterOf, reportingClients } from './reporting-client.ts';
 import { isAddress, resolveLink, serviceIn } from './service-urls.ts';
-import { reporterOf, witnesses } from './witness.ts';
 
 export interface ByNameOptions {
   /** The interface whose address is called. The default is `REST`. */
@@ -72,7 +72,7 @@ export function fetchByName(source: Follower | ServiceView, options: ByNameOptio
     zone,
     facilities: systemFacilities,
     reporter: reporterOf(source, options.reportAs),
-    onMixedEnvironments: witnesses.get(source)?.environment ? undefined : warnOfMixedEnvironments,
+    onMixedEnvironments: reportingClients.get(source)?.environment ? undefined : warnOfMixedEnvironments,
   };
   const services = 'follow' in source ? new FollowedServices(source, options.filters ?? {}) : servicesInView(source);
   const balancers = new RecentMap<string, Balancer>(maxBalancers);

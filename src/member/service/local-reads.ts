@@ -2,11 +2,11 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
+import { CallReportStore } from '../../history/call-report-store.ts';
 import { concerns } from '../../history/cluster-event-reads.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import { RefusalRecord } from '../../history/refusal-record.ts';
-import { WitnessRecord } from '../../history/witness-record.ts';
 import { type ClusterEvent, isExpectation } from '../../model/causes/cluster-events.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
@@ -70,7 +70,7 @@ const graphAgeMs = 10_000;
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
   readonly refusals = new RefusalRecord();
-  readonly witnesses = new WitnessRecord();
+  readonly callReports = new CallReportStore();
   protected readonly listings: Listings;
   protected readonly followers: XdsFollowers;
   readonly #context: MemberContext;
@@ -227,7 +227,7 @@ export class LocalReads {
       catalog,
       copies,
       refusals: this.refusals,
-      calls: { witnesses: this.witnesses, nowMs: this.#context.facilities.clock.wallMs() },
+      calls: { callReports: this.callReports, nowMs: this.#context.facilities.clock.wallMs() },
       rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
       history,

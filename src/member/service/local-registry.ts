@@ -312,7 +312,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async reportCalls(input: unknown, options: ServedOptions = {}): Promise<void> {
-    noteCallReport(this.#context, this.witnesses, input, options);
+    noteCallReport(this.#context, this.callReports, input, options);
   }
 
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {

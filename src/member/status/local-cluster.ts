@@ -1,7 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
+import type { CallReportStore } from '../../history/call-report-store.ts';
 import type { RefusalRecord } from '../../history/refusal-record.ts';
-import type { WitnessRecord } from '../../history/witness-record.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../model/advice/expiry.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
@@ -84,7 +84,7 @@ export interface ObservedParts extends Stores {
   readonly rejectedHeartbeats: RecentClients;
   readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
-  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'>; readonly witnesses: WitnessRecord };
+  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'>; readonly callReports: CallReportStore };
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
@@ -126,11 +126,11 @@ export class LocalCluster implements ClusterService, Reports {
   heard(from: NodeId, report: MemberReport, machine = ''): void {
     this.#copies.heard(from, machine, this.#context.nowMs());
     this.#reports.heard(from, report, machine);
-    const { refusals, witnesses } = this.#parts.local;
+    const { refusals, callReports } = this.#parts.local;
     const { guard, facilities } = this.#context;
     const aheadMs = this.#reports.of(from)?.clockAheadMs;
     guard.run('status', () => refusals.heard(report.refusedHeartbeats ?? []));
-    guard.run('status', () => witnesses.heard(report.testimonies ?? [], facilities.clock.wallMs(), aheadMs));
+    guard.run('status', () => callReports.heard(report.testimonies ?? [], facilities.clock.wallMs(), aheadMs));
   }
 
   /** Notes that the process of a peer has ended. */
@@ -254,7 +254,7 @@ export class LocalCluster implements ClusterService, Reports {
   /** Adds the reports of callers that the other members have not got yet. */
   reportForPeers(): MemberReport {
     const { guard, facilities } = this.#context;
-    const testimonies = guard.run('status', () => this.#parts.local.witnesses.takeNews(facilities.clock.wallMs()));
+    const testimonies = guard.run('status', () => this.#parts.local.callReports.takeGossip(facilities.clock.wallMs()));
     return { ...this.ownReport(), testimonies: testimonies ?? [] };
   }
 

@@ -49,7 +49,7 @@ export interface CallReport {
 }
 
 /** What one caller has reported last about one instance. The times are on the wall clock of the receiving member. */
-export interface Testimony extends InstanceCalls {
+export interface StoredCallReport extends InstanceCalls {
   readonly caller: Caller;
   /** The address from which the report came. */
   readonly address: string;
@@ -69,18 +69,18 @@ export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls'
 }
 
 /** The one rule for an alarm. It applies only to an instance that serves, and that still has the reported lease. */
-export function isAlarming(testimony: Testimony, nowMs: number): boolean {
-  const { atMs, sinceMs, failures } = testimony;
+export function isAlarming(callReport: StoredCallReport, nowMs: number): boolean {
+  const { atMs, sinceMs, failures } = callReport;
   const isRepeated = atMs - sinceMs >= reportEveryMs / 2;
-  return isRepeated && hasMostlyFailed(testimony) && failures >= leastFailures && nowMs - atMs < currentMs;
+  return isRepeated && hasMostlyFailed(callReport) && failures >= leastFailures && nowMs - atMs < currentMs;
 }
 
-/** The testimonies of the last hour that a member knows. They are kept only in memory. */
-export interface Witnesses {
-  /** Returns the names of the services about which there is a testimony. */
+/** The call reports of the last hour that a member knows. They are kept only in memory. */
+export interface CallReports {
+  /** Returns the names of the services about which there is a call report. */
   services(): Iterable<string>;
-  /** Returns at most one testimony for each pair of a caller and an instance of the service. */
-  about(service: string): Iterable<Testimony>;
-  /** Returns the testimonies of one caller about all services. */
-  from(caller: Caller): Iterable<Testimony>;
+  /** Returns at most one call report for each pair of a caller and an instance of the service. */
+  about(service: string): Iterable<StoredCallReport>;
+  /** Returns the call reports of one caller about all services. */
+  from(caller: Caller): Iterable<StoredCallReport>;
 }

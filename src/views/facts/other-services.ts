@@ -1,7 +1,7 @@
 /** Finds the facts that involve other services: failing calls in both directions, and dependencies in trouble. */
 
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { Testimony } from '../../model/causes/call-reports.ts';
+import type { StoredCallReport } from '../../model/causes/call-reports.ts';
 import type { MetadataHeader } from '../../model/instance-header.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import { describingCalls, sentencesOnCalls } from '../verdict/call-texts.ts';
@@ -17,10 +17,10 @@ import type { Found, Scene } from './scene.ts';
 export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, verdicts: Verdicts): Sliced<Found[]> {
   const findings = yield* verdicts.findingCalls();
   const excused = (findings.get(service) ?? []).filter((each) => each.role === 'excused' && covers(each.environment));
-  const keys = new Set(excused.map(({ testimony }) => callerKeyOf(testimony)));
-  const cutOff = [...new Set(excused.map(({ testimony }) => testimony.caller.name))]
+  const keys = new Set(excused.map(({ callReport }) => callerKeyOf(callReport)));
+  const cutOff = [...new Set(excused.map(({ callReport }) => callReport.caller.name))]
     .flatMap((name) => findings.get(name) ?? [])
-    .filter(({ role, testimony }) => role === 'cut_off' && keys.has(callerKeyOf(testimony)));
+    .filter(({ role, callReport }) => role === 'cut_off' && keys.has(callerKeyOf(callReport)));
   const facts = [verdict.failing_calls, yield* describingCalls(catalog, cutOff)].flatMap((calls): Found[] =>
     calls
       ? [{ kind: 'calls', subject: calls.instances[0] ?? service, atMs: Date.parse(calls.since), text: calls.text }]
@@ -29,11 +29,11 @@ export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, 
   // The failing calls of each called service lead on to the next one.
   const paths = new Map<string, readonly string[]>([[service, [service]]]);
   for (const [caller, path] of paths) {
-    const byCalled = new Map<string, Testimony[]>();
-    for (const { role, testimony, environment } of findings.get(caller) ?? []) {
+    const byCalled = new Map<string, StoredCallReport[]>();
+    for (const { role, callReport, environment } of findings.get(caller) ?? []) {
       if (slice.isOver()) yield;
-      if (role === 'suffers' && covers(environment) && !paths.has(testimony.name))
-        append(byCalled, testimony.name, testimony);
+      if (role === 'suffers' && covers(environment) && !paths.has(callReport.name))
+        append(byCalled, callReport.name, callReport);
     }
     for (const [called, all] of [...byCalled].slice(0, Math.max(0, maxReasons + 1 - paths.size))) {
       paths.set(called, [...path, called]);

@@ -1,7 +1,7 @@
 /** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { type CallFailure, callFailures, isAlarming, type Testimony } from '../../model/causes/call-reports.ts';
+import { type CallFailure, callFailures, isAlarming, type StoredCallReport } from '../../model/causes/call-reports.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import type { FailingCalls } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -29,10 +29,10 @@ export function* describingCalls(
   catalog: ReadonlyCatalog,
   findings: readonly Finding[],
 ): Sliced<FailingCalls | undefined> {
-  const byRole = new Map<string, Testimony[]>();
-  for (const { role, testimony } of findings) {
+  const byRole = new Map<string, StoredCallReport[]>();
+  for (const { role, callReport } of findings) {
     if (slice.isOver()) yield;
-    append(byRole, role, testimony);
+    append(byRole, role, callReport);
   }
   const [fails = [], disputed = [], cutOff = [], answers = []] = ['fails', 'disputed', 'cut_off', 'answers'].map(
     (role) => byRole.get(role),
@@ -43,10 +43,10 @@ export function* describingCalls(
     new Set(fails.map(({ id }) => id)),
     distinct([...fails, ...disputed].map(({ caller }) => caller.name)),
   ];
-  const labelsOf = (some: readonly Testimony[]) => distinct(some.map((each) => labelIn(catalog, each)));
+  const labelsOf = (some: readonly StoredCallReport[]) => distinct(some.map((each) => labelIn(catalog, each)));
   const working = labelsOf(answers.filter(({ id, caller }) => !failing.has(id) && callers.includes(caller.name)));
-  const byCaller = new Map<string, Testimony[]>();
-  for (const testimony of cutOff) append(byCaller, callerKeyOf(testimony), testimony);
+  const byCaller = new Map<string, StoredCallReport[]>();
+  for (const callReport of cutOff) append(byCaller, callerKeyOf(callReport), callReport);
   const sentences = [
     ...sentencesOnCalls(fails, (some) => listOf(labelsOf(some))),
     ...(working.length > 0 && fails.length > 0
@@ -54,7 +54,7 @@ export function* describingCalls(
       : []),
     ...sentencesOnCalls(disputed, (some) => listOf(labelsOf(some)), ', while those of other callers work'),
     ...[...byCaller.values()].slice(0, maxSentences).map((some) => {
-      const { caller, address } = some[0] as Testimony;
+      const { caller, address } = some[0] as StoredCallReport;
       const services = listOf(distinct(some.map(({ name }) => name)));
       return `The caller ${labelIn(catalog, caller)} at ${address} reaches no instance of ${services}: ${callsClauseOf(some)}. Look at the network of that host first.`;
     }),
@@ -78,25 +78,25 @@ export function* describingCalls(
 
 /** Returns one sentence for each kind of failure, such as "41 of 41 calls from portal and shop to billing-1 got 503." */
 export function sentencesOnCalls(
-  all: readonly Testimony[],
-  nameCalled: (some: Testimony[]) => string,
+  all: readonly StoredCallReport[],
+  nameCalled: (some: StoredCallReport[]) => string,
   ending = '',
 ): string[] {
-  const byKind = new Map<string, Testimony[]>();
-  for (const testimony of all) append(byKind, testimony.failure ?? '', testimony);
+  const byKind = new Map<string, StoredCallReport[]>();
+  for (const callReport of all) append(byKind, callReport.failure ?? '', callReport);
   return distinct(byKind.keys()).map((kind) => {
     const some = byKind.get(kind) ?? [];
     return `${callsClauseOf(some, ` to ${nameCalled(some)}`)}${ending}.`;
   });
 }
 
-function callsClauseOf(all: readonly Testimony[], to = ''): string {
+function callsClauseOf(all: readonly StoredCallReport[], to = ''): string {
   const kinds = callFailures.filter((kind) => all.some(({ failure }) => failure === kind));
   const callers = listOf(distinct(all.map(({ caller }) => caller.name)));
   return `${sumOf(all, 'failures')} of ${counted(sumOf(all, 'calls'), 'call')} from ${callers}${to} ${kinds.map((kind) => outcomes[kind]).join(' or ') || 'failed'}`;
 }
 
-const sumOf = (all: readonly Testimony[], field: 'calls' | 'failures'): number =>
+const sumOf = (all: readonly StoredCallReport[], field: 'calls' | 'failures'): number =>
   all.reduce((total, each) => total + each[field], 0);
 
 /** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
@@ -105,14 +105,14 @@ export function* findingPastCalls(
   service: string,
   asked: string | undefined,
 ): Sliced<{ at: string; text: string }[]> {
-  const byRegistration = new Map<string, Testimony[]>();
-  for (const testimony of [...(calls?.witnesses.about(service) ?? [])]) {
+  const byRegistration = new Map<string, StoredCallReport[]>();
+  for (const callReport of [...(calls?.callReports.about(service) ?? [])]) {
     if (slice.isOver()) yield;
-    const { id, lease_id, failures, caller } = testimony;
+    const { id, lease_id, failures, caller } = callReport;
     const { environment = asked } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
-    const isAlarm = isAlarming(testimony, calls?.nowMs ?? 0) && servingSubjectOf(catalog, testimony);
+    const isAlarm = isAlarming(callReport, calls?.nowMs ?? 0) && servingSubjectOf(catalog, callReport);
     if (failures > 0 && !isAlarm && (!asked || environment === asked))
-      append(byRegistration, `${id}/${lease_id}`, testimony);
+      append(byRegistration, `${id}/${lease_id}`, callReport);
   }
   return [...byRegistration.values()]
     .map((all) => ({ all, latest: all.reduce((one, other) => (other.atMs > one.atMs ? other : one)) }))
@@ -124,7 +124,7 @@ export function* findingPastCalls(
     }));
 }
 
-function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<Testimony, 'name' | 'id'>): string {
+function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<StoredCallReport, 'name' | 'id'>): string {
   const instance = catalog.find(name, id);
   return instance ? instanceLabel(instance.registration) : id;
 }

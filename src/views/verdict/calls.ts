@@ -2,11 +2,11 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import {
+  type CallReports,
   currentMs,
   hasMostlyFailed,
   isAlarming,
-  type Testimony,
-  type Witnesses,
+  type StoredCallReport,
 } from '../../model/causes/call-reports.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Environment } from '../../model/records.ts';
@@ -14,12 +14,12 @@ import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 
 export interface CallEvidence {
-  readonly witnesses: Witnesses;
+  readonly callReports: CallReports;
   /** The member's own wall clock. The clock of the state stands still while the log gets no entry. */
   readonly nowMs: number;
 }
 
-/** A current testimony, and what it means for one service. */
+/** A current call report, and what it means for one service. */
 export interface Finding {
   /**
    * - `fails`: an instance of the service fails the caller.
@@ -31,80 +31,87 @@ export interface Finding {
    */
   readonly role: 'fails' | 'disputed' | 'suffers' | 'answers' | 'excused' | 'cut_off';
   readonly environment: Environment | undefined;
-  readonly testimony: Testimony;
+  readonly callReport: StoredCallReport;
 }
 
 /** The key is the name of a service. */
 export type Findings = ReadonlyMap<string, readonly Finding[]>;
 
-type Heard = Omit<Finding, 'role'>;
+type CurrentCallReport = Omit<Finding, 'role'>;
 
-/** Requests share the findings for a second if the member has many testimonies. */
-const sharing = { fromTestimonies: 1_000, forMs: 1_000 } as const;
-const shared = new WeakMap<Witnesses, { readonly atMs: number; readonly findings: Findings }>();
+/** Requests share the findings for a second if the member has many call reports. */
+const sharing = { fromReports: 1_000, forMs: 1_000 } as const;
+const shared = new WeakMap<CallReports, { readonly atMs: number; readonly findings: Findings }>();
 
-export function callerKeyOf({ caller }: Testimony): string {
+export function callerKeyOf({ caller }: StoredCallReport): string {
   return `${caller.name}/${caller.environment ?? ''}/${caller.id}`;
 }
 
 /** Returns the called instance if it serves, and has not registered again. */
 export function servingSubjectOf(
   catalog: ReadonlyCatalog,
-  { name, id, lease_id }: Testimony,
+  { name, id, lease_id }: StoredCallReport,
 ): InstanceHeader | undefined {
   const instance = catalog.service(name)?.headerOf(id);
   return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
 }
 
-export function* weighingCalls(catalog: ReadonlyCatalog, { witnesses, nowMs }: CallEvidence): Sliced<Findings> {
-  const known = shared.get(witnesses);
+export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<Findings> {
+  const known = shared.get(callReports);
   if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
-  const byCaller = new Map<string, Heard[]>();
+  const byCaller = new Map<string, CurrentCallReport[]>();
   let read = 0;
-  for (const service of [...witnesses.services()]) {
-    for (const testimony of [...witnesses.about(service)]) {
+  for (const service of [...callReports.services()]) {
+    for (const callReport of [...callReports.about(service)]) {
       if (slice.isOver()) yield;
       read++;
       const instance =
-        nowMs - testimony.atMs < currentMs && testimony.calls > 0 && servingSubjectOf(catalog, testimony);
+        nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport);
       if (instance)
-        append(byCaller, callerKeyOf(testimony), {
-          testimony,
+        append(byCaller, callerKeyOf(callReport), {
+          callReport,
           environment: instance.registration.metadata.environment,
         });
     }
   }
   const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
-  if (read >= sharing.fromTestimonies) shared.set(witnesses, { atMs: nowMs, findings });
-  else shared.delete(witnesses);
+  if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings });
+  else shared.delete(callReports);
   return findings;
 }
 
-/** @param callers the testimonies of each caller */
-function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], nowMs: number): Sliced<Findings> {
-  const keyOf = ({ testimony, environment }: Heard) => `${testimony.name}/${environment ?? ''}`;
+/** @param callers the call reports of each caller */
+function* assigningRoles(
+  catalog: ReadonlyCatalog,
+  callers: readonly CurrentCallReport[][],
+  nowMs: number,
+): Sliced<Findings> {
+  const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
   /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
   /** This maps each instance to the number of callers with an alarm, minus those whose calls all work. */
   const votes = new Map<string, number>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
-    for (const { testimony } of heard) {
-      const vote = Number(isAlarming(testimony, nowMs)) - Number(testimony.failures === 0);
-      votes.set(instanceKeyOf(testimony), (votes.get(instanceKeyOf(testimony)) ?? 0) + vote);
+    for (const { callReport } of heard) {
+      const vote = Number(isAlarming(callReport, nowMs)) - Number(callReport.failures === 0);
+      votes.set(instanceKeyOf(callReport), (votes.get(instanceKeyOf(callReport)) ?? 0) + vote);
     }
     for (const each of aboutUnreached(heard))
-      unreachedFrom.set(keyOf(each), (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.testimony.address));
+      unreachedFrom.set(
+        keyOf(each),
+        (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.callReport.address),
+      );
   }
   const findings = new Map<string, Finding[]>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
-    if (!heard.some(({ testimony }) => isAlarming(testimony, nowMs))) continue;
+    if (!heard.some(({ callReport }) => isAlarming(callReport, nowMs))) continue;
     const unreached = aboutUnreached(heard);
-    const services = new Set(unreached.map(({ testimony }) => testimony.name));
+    const services = new Set(unreached.map(({ callReport }) => callReport.name));
     const isCutOff =
       services.size > 1 &&
-      unreached.some(({ testimony }) => isAlarming(testimony, nowMs)) &&
+      unreached.some(({ callReport }) => isAlarming(callReport, nowMs)) &&
       // The network of one host cannot explain what callers on other hosts see too.
       unreached.some((each) => unreachedFrom.get(keyOf(each))?.size === 1);
     addFindings(findings, catalog, heard, isCutOff ? services : new Set(), votes, nowMs);
@@ -112,44 +119,44 @@ function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], 
   return findings;
 }
 
-/** Returns one caller's testimonies about the services of which no instance has answered it. */
-function aboutUnreached(heard: readonly Heard[]): readonly Heard[] {
-  const reached = new Set(heard.flatMap(({ testimony }) => (isUnanswered(testimony) ? [] : testimony.name)));
-  return heard.filter(({ testimony }) => !reached.has(testimony.name));
+/** Returns one caller's call reports about the services of which no instance has answered it. */
+function aboutUnreached(heard: readonly CurrentCallReport[]): readonly CurrentCallReport[] {
+  const reached = new Set(heard.flatMap(({ callReport }) => (isUnanswered(callReport) ? [] : callReport.name)));
+  return heard.filter(({ callReport }) => !reached.has(callReport.name));
 }
 
 /** @param cutOffFrom the services that the caller fails to reach because of its own network */
 function addFindings(
   findings: Map<string, Finding[]>,
   catalog: ReadonlyCatalog,
-  heard: readonly Heard[],
+  heard: readonly CurrentCallReport[],
   cutOffFrom: ReadonlySet<string>,
   votes: ReadonlyMap<string, number>,
   nowMs: number,
 ): void {
-  for (const { testimony, environment } of heard) {
-    const { name, caller, failures } = testimony;
+  for (const { callReport, environment } of heard) {
+    const { name, caller, failures } = callReport;
     const own = catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller;
     if (cutOffFrom.has(name)) {
-      append(findings, caller.name, { role: 'cut_off', testimony, environment: own.environment });
-      append(findings, name, { role: 'excused', testimony, environment });
-    } else if (isAlarming(testimony, nowMs)) {
+      append(findings, caller.name, { role: 'cut_off', callReport, environment: own.environment });
+      append(findings, name, { role: 'excused', callReport, environment });
+    } else if (isAlarming(callReport, nowMs)) {
       append(findings, name, {
-        role: (votes.get(instanceKeyOf(testimony)) ?? 0) > 0 ? 'fails' : 'disputed',
-        testimony,
+        role: (votes.get(instanceKeyOf(callReport)) ?? 0) > 0 ? 'fails' : 'disputed',
+        callReport,
         environment,
       });
       if (catalog.has(caller.name))
-        append(findings, caller.name, { role: 'suffers', testimony, environment: own.environment });
-    } else if (failures === 0) append(findings, name, { role: 'answers', testimony, environment });
+        append(findings, caller.name, { role: 'suffers', callReport, environment: own.environment });
+    } else if (failures === 0) append(findings, name, { role: 'answers', callReport, environment });
   }
 }
 
-const instanceKeyOf = ({ name, id }: Testimony): string => `${name}/${id}`;
+const instanceKeyOf = ({ name, id }: StoredCallReport): string => `${name}/${id}`;
 
 /** Any other failure has happened on an open connection, so the caller's network works. */
-function isUnanswered(testimony: Testimony): boolean {
-  return hasMostlyFailed(testimony) && testimony.failure === 'connection';
+function isUnanswered(callReport: StoredCallReport): boolean {
+  return hasMostlyFailed(callReport) && callReport.failure === 'connection';
 }
 
 export function append<Item>(groups: Map<string, Item[]>, key: string, item: Item): void {

@@ -136,8 +136,8 @@ function guessesFromCalls({ verdict, facts, records, inquiry }: Present): { caus
   if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return [];
   const guesses: { cause: Cause; text: string }[] = [];
   // The record keeps the last failure of an instance that works again, so a survivor is one without a current failure.
-  const { witnesses, nowMs = 0 } = records.calls ?? {};
-  const heard = [...(witnesses?.about(inquiry.service) ?? [])];
+  const { callReports, nowMs = 0 } = records.calls ?? {};
+  const heard = [...(callReports?.about(inquiry.service) ?? [])];
   const failing = new Set(
     heard.flatMap((each) => (hasMostlyFailed(each) && nowMs - each.atMs < currentMs ? each.id : [])),
   );

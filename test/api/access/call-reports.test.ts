@@ -43,7 +43,7 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     const { revision } = registry.position();
     const kept = [failed(), failed('gone')];
     await send({ caller, instances: [...kept, failed('billing', 'production'), failed('billing', 'x'), failed('x')] });
-    expect(registry.witnesses.from(caller)).toMatchObject(kept.map((each) => ({ ...each, address: '127.0.0.1' })));
+    expect(registry.callReports.from(caller)).toMatchObject(kept.map((each) => ({ ...each, address: '127.0.0.1' })));
     expect(registry.position().revision).toBe(revision);
   });
 

@@ -21,7 +21,7 @@ test('reports at two members raise the alarm at all three, and a member without 
     });
   const alarms = (id: string) =>
     at(id)
-      .witnesses.about('web')
+      .callReports.about('web')
       .some((each) => isAlarming(each, clock.wallMs()));
 
   await report('a', 9);

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
+import { CallReportStore } from '../../../src/history/call-report-store.ts';
 import { RefusalRecord } from '../../../src/history/refusal-record.ts';
-import { WitnessRecord } from '../../../src/history/witness-record.ts';
 import type { MemberFacilities } from '../../../src/member/context/facilities.ts';
 import type { MemberContext } from '../../../src/member/context/member-context.ts';
 import { sharedOptions } from '../../../src/member/context/shared-options.ts';
@@ -164,7 +164,7 @@ beforeEach(() => {
     rejectedXdsClients,
     replacements: { findingsAt: () => [] },
     slowGateways: new RecentClients(() => nowMs),
-    local: { refusals: new RefusalRecord(), witnesses: new WitnessRecord() },
+    local: { refusals: new RefusalRecord(), callReports: new CallReportStore() },
   };
   for (const [name, get] of Object.entries(changing)) Object.defineProperty(parts, name, { get });
   cluster = new LocalCluster(context, parts as unknown as ObservedParts);

@@ -1,4 +1,4 @@
-import { reporterOf } from '../../../src/client/by-name/witness.ts';
+import { reporterOf } from '../../../src/client/by-name/reporting-client.ts';
 import type { SimulatedProcess } from '../process.ts';
 import { CallerByName } from './caller-by-name.ts';
 import { choiceIn } from './callers.ts';

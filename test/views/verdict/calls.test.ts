@@ -5,7 +5,7 @@ import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
-import { WitnessRecord } from '../../../src/history/witness-record.ts';
+import { CallReportStore } from '../../../src/history/call-report-store.ts';
 import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import { serves } from '../../../src/model/verdict.ts';
 import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
@@ -16,7 +16,7 @@ import { World } from './world.ts';
 
 /** Only the member's clock advances here, because reports make no entry in the log. */
 class CalledWorld extends World {
-  readonly calls = { witnesses: new WitnessRecord(), nowMs: this.wallMs };
+  readonly calls = { callReports: new CallReportStore(), nowMs: this.wallMs };
 
   override get records(): Records {
     return { ...super.records, calls: this.calls };
@@ -43,7 +43,7 @@ function report(
   });
   for (let i = 0; i < times; i++) {
     world.calls.nowMs += 10_000;
-    world.calls.witnesses.add({ caller: { name: caller, id: `${caller}-1` }, instances }, address, world.calls.nowMs);
+    world.calls.callReports.add({ caller: { name: caller, id: `${caller}-1` }, instances }, address, world.calls.nowMs);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
-import type { WitnessRecord } from '../../../history/witness-record.ts';
+import type { CallReportStore } from '../../../history/call-report-store.ts';
 import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
 import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
 import type { Caller, InstanceCalls } from '../../../model/causes/call-reports.ts';
@@ -17,7 +17,7 @@ type State = MemberContext['state'];
 /** @throws RegistryError if the report is invalid, or if the token may not speak for its caller */
 export function noteCallReport(
   { state, facilities }: MemberContext,
-  witnesses: WitnessRecord,
+  callReports: CallReportStore,
   input: unknown,
   options: ServedOptions,
 ): void {
@@ -30,7 +30,7 @@ export function noteCallReport(
   const { source, client = '', sender = '' } = options;
   const behindProxy = source?.isProxy ? sender.split(/[ ,]/).at(-1) : '';
   const reporter = { client: copyOf(client), sender: copyOf(behindProxy) };
-  witnesses.add({ caller, instances: known }, copyOf(source?.address ?? client), facilities.clock.wallMs(), reporter);
+  callReports.add({ caller, instances: known }, copyOf(source?.address ?? client), facilities.clock.wallMs(), reporter);
 }
 
 /** A part of a header would keep the whole header in memory. */

@@ -2,26 +2,26 @@ import { inFairOrder } from '../base/fair-order.ts';
 import {
   type Caller,
   type CallReport,
+  type CallReports,
   callFailures,
   currentMs,
   hasMostlyFailed,
   isAlarming,
-  type Testimony,
-  type Witnesses,
+  type StoredCallReport,
 } from '../model/causes/call-reports.ts';
 import type { Environment } from '../model/records.ts';
 
 const keptMs = 3_600_000;
 const sweepEveryMs = 60_000;
 
-/** A full record drops many testimonies at once, because the choice takes a pass over all of them. */
-const maxTestimonies = 8_000;
+/** A full record drops many call reports at once, because the choice takes a pass over all of them. */
+const maxReports = 8_000;
 const keptWhenFull = 7_000;
 
 /** A report to the other members must fit into one window of HTTP/2, or it would delay the messages of Raft. */
-const maxNewsBytes = 56 * 1024;
+const maxGossipBytes = 56 * 1024;
 
-/** A report to another member can get lost, so its first news are repeated while there is room. */
+/** A report to another member can get lost, so its first gossip is repeated while there is room. */
 const sendings = 3;
 const maxRepeated = 50;
 
@@ -29,15 +29,15 @@ const maxRepeated = 50;
 const clockStepMs = 2_000;
 
 /** Says whose share of the record a report uses. */
-export interface Reporter {
+export interface ReportSender {
   /** The client as the limits for each client count it. */
   readonly client: string;
   /** The client behind a proxy that is not trusted. It can be forged, so it only divides the share of `client`. */
   readonly sender: string;
 }
 
-/** A testimony as members keep and exchange it. An empty text stands for an absent one. */
-export interface SharedTestimony extends Reporter, Omit<Testimony, 'caller' | 'lease_id' | 'failure'> {
+/** A call report as members keep and exchange it. An empty text stands for an absent one. */
+export interface GossipedCallReport extends ReportSender, Omit<StoredCallReport, 'caller' | 'lease_id' | 'failure'> {
   readonly callerName: string;
   readonly callerId: string;
   readonly environment: string;
@@ -62,37 +62,37 @@ const changingFields = [
 
 const shares = ['client', 'sender', 'callerName', 'name'] as const;
 
-/** The order in which one sender's news are sent. A change is the beginning or the end of an alarm. */
+/** The order in which one sender's gossip is sent. A change is the beginning or the end of an alarm. */
 const ranks = { change: 0, failure: 1, other: 2, repetition: 3 } as const;
 
-type Index = Map<string, Set<SharedTestimony>>;
+type Index = Map<string, Set<GossipedCallReport>>;
 
 /** Remembers what callers have reported to this member, and what the other members have passed on. */
-export class WitnessRecord implements Witnesses {
-  readonly #all = new Map<string, SharedTestimony>();
+export class CallReportStore implements CallReports {
+  readonly #all = new Map<string, GossipedCallReport>();
   readonly #byService: Index = new Map();
   /** The key is the id of the caller, which callers of several services can share. */
   readonly #byCaller: Index = new Map();
-  /** The rank of each testimony that this member has yet to send, with the longest waiting first. */
-  readonly #news = new Map<SharedTestimony, number>();
+  /** The rank of each call report that this member has yet to send, with the longest waiting first. */
+  readonly #gossip = new Map<GossipedCallReport, number>();
   #sweptMs = 0;
 
   services(): Iterable<string> {
     return [...this.#byService.keys()];
   }
 
-  about(service: string): readonly Testimony[] {
-    return Array.from(this.#byService.get(service) ?? [], testimonyOf);
+  about(service: string): readonly StoredCallReport[] {
+    return Array.from(this.#byService.get(service) ?? [], toStoredReport);
   }
 
-  from({ name, id, environment }: Caller): readonly Testimony[] {
+  from({ name, id, environment }: Caller): readonly StoredCallReport[] {
     return [...(this.#byCaller.get(id) ?? [])]
       .filter((each) => each.callerName === name && each.environment === (environment ?? ''))
-      .map(testimonyOf);
+      .map(toStoredReport);
   }
 
   /** Notes a report that this member has received and checked. */
-  add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: Reporter): void {
+  add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: ReportSender): void {
     const { client = address, sender = '' } = reporter ?? {};
     const { name: callerName, id: callerId, environment = '' } = caller;
     for (const { name, id, lease_id: leaseId, calls, failures, failure = '' } of instances) {
@@ -120,37 +120,37 @@ export class WitnessRecord implements Witnesses {
       const after = before ? joined(before, given) : given;
       const rank = rankOf(before, after, nowMs);
       const kept = this.#put(key, after);
-      this.#news.set(kept, Math.min(this.#news.get(kept) ?? rank, rank));
+      this.#gossip.set(kept, Math.min(this.#gossip.get(kept) ?? rank, rank));
     }
     this.#tidy(nowMs);
   }
 
-  /** Returns the testimonies for this member's next report to the others. Those that do not fit wait for a later one. */
-  takeNews(nowMs: number): readonly SharedTestimony[] {
+  /** Returns the call reports for this member's next report to the others. Those that do not fit wait for a later one. */
+  takeGossip(nowMs: number): readonly GossipedCallReport[] {
     this.#tidy(nowMs);
-    const byRank: SharedTestimony[][] = [];
-    this.#news.forEach((rank, each) => {
+    const byRank: GossipedCallReport[][] = [];
+    this.#gossip.forEach((rank, each) => {
       byRank[rank] ??= [];
       byRank[rank].push(each);
     });
     const unsent = inFairOrder(byRank.slice(0, ranks.repetition).flat(), shares);
-    const taken: SharedTestimony[] = [];
+    const taken: GossipedCallReport[] = [];
     let bytes = 0;
     for (const each of unsent.concat(byRank.slice(ranks.repetition).flat())) {
       bytes += wireBytesOf(each);
-      if (bytes > maxNewsBytes) break;
+      if (bytes > maxGossipBytes) break;
       taken.push({ ...each });
-      const next = Math.max(ranks.repetition, (this.#news.get(each) ?? 0) + 1);
-      if (next < ranks.other + sendings && taken.length <= maxRepeated) this.#news.set(each, next);
-      else this.#news.delete(each);
+      const next = Math.max(ranks.repetition, (this.#gossip.get(each) ?? 0) + 1);
+      if (next < ranks.other + sendings && taken.length <= maxRepeated) this.#gossip.set(each, next);
+      else this.#gossip.delete(each);
     }
     return taken;
   }
 
-  /** Notes the news of another member, whose clock is ahead of this member's by `aheadMs`. */
-  heard(news: readonly SharedTestimony[], nowMs: number, aheadMs = 0): void {
+  /** Notes the gossip of another member, whose clock is ahead of this member's by `aheadMs`. */
+  heard(gossip: readonly GossipedCallReport[], nowMs: number, aheadMs = 0): void {
     const shiftMs = Math.trunc(aheadMs / clockStepMs) * clockStepMs;
-    for (const each of news) {
+    for (const each of gossip) {
       const given = shiftMs === 0 ? each : earlierBy(shiftMs, each);
       const isPlausible = given.sinceMs >= 0 && given.sinceMs <= given.atMs && given.atMs <= given.reportedMs;
       if (!isPlausible || given.reportedMs > nowMs + currentMs) continue;
@@ -162,8 +162,8 @@ export class WitnessRecord implements Witnesses {
     this.#tidy(nowMs);
   }
 
-  /** Changes a known testimony in place. Thousands of new long-lived objects would make V8 enlarge its heap. */
-  #put(key: string, given: SharedTestimony): SharedTestimony {
+  /** Changes a known call report in place. Thousands of new long-lived objects would make V8 enlarge its heap. */
+  #put(key: string, given: GossipedCallReport): GossipedCallReport {
     const known = this.#all.get(key);
     if (known) {
       for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
@@ -171,16 +171,16 @@ export class WitnessRecord implements Witnesses {
     }
     const kept = { ...given };
     this.#all.set(key, kept);
-    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<SharedTestimony>()).add(kept));
-    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<SharedTestimony>()).add(kept));
+    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<GossipedCallReport>()).add(kept));
+    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<GossipedCallReport>()).add(kept));
     return kept;
   }
 
-  #drop(testimony: SharedTestimony): void {
-    this.#all.delete(keyOf(testimony));
-    this.#news.delete(testimony);
-    remove(this.#byService, testimony.name, testimony);
-    remove(this.#byCaller, testimony.callerId, testimony);
+  #drop(callReport: GossipedCallReport): void {
+    this.#all.delete(keyOf(callReport));
+    this.#gossip.delete(callReport);
+    remove(this.#byService, callReport.name, callReport);
+    remove(this.#byCaller, callReport.callerId, callReport);
   }
 
   #tidy(nowMs: number): void {
@@ -188,9 +188,9 @@ export class WitnessRecord implements Witnesses {
       this.#sweptMs = nowMs;
       for (const each of this.#all.values()) if (nowMs - each.atMs >= keptMs) this.#drop(each);
     }
-    if (this.#all.size <= maxTestimonies) return;
+    if (this.#all.size <= maxReports) return;
     // The longest current failures stay, because an alarm needs the previous report. Of the rest, the latest stay.
-    const [failing, rest]: [SharedTestimony[], SharedTestimony[]] = [[], []];
+    const [failing, rest]: [GossipedCallReport[], GossipedCallReport[]] = [[], []];
     for (const each of this.#all.values())
       (isFailing(each) && nowMs - each.atMs < currentMs ? failing : rest).push(each);
     failing.sort((a, b) => a.sinceMs - b.sinceMs);
@@ -199,21 +199,21 @@ export class WitnessRecord implements Witnesses {
   }
 }
 
-function remove(index: Index, key: string, testimony: SharedTestimony): void {
+function remove(index: Index, key: string, callReport: GossipedCallReport): void {
   const listed = index.get(key);
-  if (listed?.delete(testimony) && listed.size === 0) index.delete(key);
+  if (listed?.delete(callReport) && listed.size === 0) index.delete(key);
 }
 
-function keyOf({ callerName, callerId, environment, name, id }: SharedTestimony): string {
+function keyOf({ callerName, callerId, environment, name, id }: GossipedCallReport): string {
   return [callerName, callerId, environment, name, id].join('/');
 }
 
-function isFailing(testimony: SharedTestimony): boolean {
-  return testimony.reportedMs === testimony.atMs && hasMostlyFailed(testimony);
+function isFailing(callReport: GossipedCallReport): boolean {
+  return callReport.reportedMs === callReport.atMs && hasMostlyFailed(callReport);
 }
 
-/** Joins two testimonies of one caller about one instance. Different members may have received them. */
-function joined(earlier: SharedTestimony, later: SharedTestimony): SharedTestimony {
+/** Joins two call reports of one caller about one instance. Different members may have received them. */
+function joined(earlier: GossipedCallReport, later: GossipedCallReport): GossipedCallReport {
   // The last failure stays as a fact. It raises no alarm, because it no longer counts as repeated.
   if (later.failures === 0 && earlier.failures > 0)
     return { ...earlier, sinceMs: earlier.atMs, reportedMs: later.reportedMs };
@@ -222,14 +222,15 @@ function joined(earlier: SharedTestimony, later: SharedTestimony): SharedTestimo
   return continues ? { ...later, sinceMs: earlier.sinceMs } : later;
 }
 
-function rankOf(before: SharedTestimony | undefined, after: SharedTestimony, nowMs: number): number {
-  if (before && isAlarming(testimonyOf(before), nowMs) !== isAlarming(testimonyOf(after), nowMs)) return ranks.change;
+function rankOf(before: GossipedCallReport | undefined, after: GossipedCallReport, nowMs: number): number {
+  if (before && isAlarming(toStoredReport(before), nowMs) !== isAlarming(toStoredReport(after), nowMs))
+    return ranks.change;
   return isFailing(after) ? ranks.failure : ranks.other;
 }
 
-function earlierBy(ms: number, testimony: SharedTestimony): SharedTestimony {
-  const { atMs, sinceMs, reportedMs } = testimony;
-  return { ...testimony, atMs: atMs - ms, sinceMs: sinceMs - ms, reportedMs: reportedMs - ms };
+function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallReport {
+  const { atMs, sinceMs, reportedMs } = callReport;
+  return { ...callReport, atMs: atMs - ms, sinceMs: sinceMs - ms, reportedMs: reportedMs - ms };
 }
 
 /** The numbers, the tags and the kind of failure take about 64 bytes. */
@@ -242,14 +243,14 @@ function wireBytesOf({
   sender,
   name,
   id,
-}: SharedTestimony): number {
+}: GossipedCallReport): number {
   return [callerName, callerId, environment, address, client, sender, name, id].reduce(
     (sum, text) => sum + text.length,
     64,
   );
 }
 
-function testimonyOf(shared: SharedTestimony): Testimony {
+function toStoredReport(shared: GossipedCallReport): StoredCallReport {
   const { callerName, callerId, environment, name, id, leaseId, calls, failures, address, atMs, sinceMs } = shared;
   const caller = { name: callerName, id: callerId, environment: (environment || undefined) as Environment | undefined };
   const failure = callFailures.find((kind) => kind === shared.failure);

@@ -7,7 +7,7 @@ import { type Facilities, systemFacilities } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { Reporter } from './reporter.ts';
 
-export interface Witness {
+export interface ReportingClient {
   readonly calls: RegistryCalls;
   readonly environment: Environment | undefined;
   /** The instance that the client has registered last. A permanent instance stands for another program. */
@@ -16,8 +16,8 @@ export interface Witness {
   readonly reporters: Map<string | undefined, Reporter>;
 }
 
-/** The witness of each client, and of each view that a client has returned. */
-export const witnesses = new WeakMap<object, Witness>();
+/** The reporting of each client, and of each view that a client has returned. */
+export const reportingClients = new WeakMap<object, ReportingClient>();
 
 const afterInBackground: Facilities['after'] = (delayMs, callback) => {
   const timer = setTimeout(callback, delayMs);
@@ -27,20 +27,20 @@ const afterInBackground: Facilities['after'] = (delayMs, callback) => {
 };
 
 export function reporterOf(source: object, name: string | false | undefined): Reporter | undefined {
-  const witness = witnesses.get(source);
-  if (!witness || name === false) return undefined;
-  const reporter = witness.reporters.get(name) ?? newReporter(witness, name);
-  witness.reporters.set(name, reporter);
+  const reporting = reportingClients.get(source);
+  if (!reporting || name === false) return undefined;
+  const reporter = reporting.reporters.get(name) ?? newReporter(reporting, name);
+  reporting.reporters.set(name, reporter);
   return reporter;
 }
 
-function newReporter(witness: Witness, name: string | undefined): Reporter {
-  const { calls, environment } = witness;
+function newReporter(reporting: ReportingClient, name: string | undefined): Reporter {
+  const { calls, environment } = reporting;
   const { facilities } = calls;
   const named = name ? withId({ name, environment }, facilities) : undefined;
   return new Reporter({
     facilities: facilities === systemFacilities ? { ...facilities, after: afterInBackground } : facilities,
-    caller: () => (named && name !== witness.instance?.name ? named : witness.instance),
+    caller: () => (named && name !== reporting.instance?.name ? named : reporting.instance),
     send: (report) => calls.reportCalls(report),
   });
 }

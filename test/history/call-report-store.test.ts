@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { WitnessRecord } from '../../src/history/witness-record.ts';
+import { CallReportStore } from '../../src/history/call-report-store.ts';
 import { type CallReport, isAlarming } from '../../src/model/causes/call-reports.ts';
 import { heapUsed } from '../garbage.ts';
 
@@ -10,11 +10,11 @@ function report(id: string, failures = 10, name = 'shop', lease_id = 1): CallRep
   };
 }
 
-const alarms = (record: WitnessRecord, nowMs: number) =>
+const alarms = (record: CallReportStore, nowMs: number) =>
   record.about('billing').filter((each) => isAlarming(each, nowMs)).length;
 
 test('members agree on 2,000 callers that change their member with each report', () => {
-  const members = [0, 1, 2].map(() => new WitnessRecord());
+  const members = [0, 1, 2].map(() => new CallReportStore());
   for (const [round, [failures, expected]] of [
     [10, 0],
     [10, 2_000],
@@ -25,7 +25,7 @@ test('members agree on 2,000 callers that change their member with each report',
     for (let i = 0; i < 2_000; i++) members[round % 3]?.add(report(`shop-${i}`, failures), `10.0.0.${i % 200}`, nowMs);
     for (let ms = nowMs; ms < nowMs + 10_000; ms += 1_000) {
       for (const member of members) {
-        const news = member.takeNews(ms);
+        const news = member.takeGossip(ms);
         for (const other of members.filter((each) => each !== member)) other.heard(news, ms);
       }
     }
@@ -34,7 +34,7 @@ test('members agree on 2,000 callers that change their member with each report',
 });
 
 test('a full record with the longest texts takes at most the 16 MB that the manual states', () => {
-  const records = [new WitnessRecord()];
+  const records = [new CallReportStore()];
   const text = (n: number, length: number) => Buffer.from(`${n}`.padEnd(length, 'x')).toString();
   for (let n = 0; n < 8_000; n++) {
     const calls = {
@@ -53,11 +53,11 @@ test('a full record with the longest texts takes at most the 16 MB that the manu
   expect(before - heapUsed()).toBeLessThan(16e6);
 });
 
-test('a late testimony from a member with a wrong clock completes an alarm', () => {
-  const [one, other] = [new WitnessRecord(), new WitnessRecord()];
+test('a late call report from a member with a wrong clock completes an alarm', () => {
+  const [one, other] = [new CallReportStore(), new CallReportStore()];
   one.add(report('a'), 'x', 60_000);
   other.add(report('a'), 'x', 10_000);
-  other.heard(one.takeNews(71_000), 11_000, 60_000);
+  other.heard(one.takeGossip(71_000), 11_000, 60_000);
   expect(other.about('billing')).toMatchObject([{ sinceMs: 0, atMs: 10_000 }]);
 });
 
@@ -65,19 +65,19 @@ test.each([
   ['a pause', 30_000, 1],
   ['a new lease', 10_000, 2],
 ])('reports are not successive after %s', (_, nowMs, lease) => {
-  const record = new WitnessRecord();
+  const record = new CallReportStore();
   record.add(report('a'), 'x', 0);
   record.add(report('a', 10, 'shop', lease), 'x', nowMs);
   expect(alarms(record, nowMs)).toBe(0);
 });
 
 test('the last failure stays for an hour after calls work again', () => {
-  const record = new WitnessRecord();
+  const record = new CallReportStore();
   record.add(report('a'), 'x', 0);
   record.add(report('a', 0), 'x', 10_000);
-  record.takeNews(3_500_000);
+  record.takeGossip(3_500_000);
   expect(record.from({ name: 'shop', id: 'a' })).toMatchObject([{ failures: 10, atMs: 0 }]);
-  record.takeNews(3_600_000);
+  record.takeGossip(3_600_000);
   expect([...record.services()]).toEqual([]);
 });
 
@@ -86,17 +86,17 @@ test.each([
   ['the same gateway', (i: number) => ({ client: 'x', sender: 'other', name: `s-${i}` })],
   ['the same host', () => ({ client: 'x', sender: '', name: 'other' })],
 ])('invented ids from %s displace no other caller', (_, senderOf) => {
-  const record = new WitnessRecord();
+  const record = new CallReportStore();
   record.add(report('a', 1), 'x', 0);
   for (let i = 0; i < 9_000; i++) record.add(report(`i-${i}`, 10, senderOf(i).name), 'x', 1, senderOf(i));
   expect(record.about('billing').length).toBeLessThanOrEqual(8_000);
   expect(record.from({ name: 'shop', id: 'a' })).toHaveLength(1);
-  expect(record.takeNews(2).map(({ callerId }) => callerId)).toContain('a');
+  expect(record.takeGossip(2).map(({ callerId }) => callerId)).toContain('a');
 });
 
 test('a new alarm is passed on first', () => {
-  const record = new WitnessRecord();
+  const record = new CallReportStore();
   for (let i = 0; i < 2_000; i++) record.add(report(`i-${i}`), 'x', 0);
   record.add(report('i-1999'), 'x', 10_000);
-  expect(record.takeNews(10_000)[0]?.callerId).toBe('i-1999');
+  expect(record.takeGossip(10_000)[0]?.callerId).toBe('i-1999');
 });
