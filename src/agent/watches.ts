@@ -12,7 +12,7 @@ import type { ConfiguredWatch } from './config/agent-config.ts';
  * for each different result. The next query waits until the program has ended, so a program never runs twice at once.
  */
 
-export interface WatchOptions {
+export interface AgentWatchOptions {
   readonly logger: { warn(fields: object, message: string): void };
   readonly facilities?: Facilities;
   /** Opens a connection to the agent, in place of a TCP connection to its URL. */
@@ -54,7 +54,7 @@ const identityOf = ({ type, path, token, args }: ConfiguredWatch): string => JSO
 export function startWatches(
   watches: readonly ConfiguredWatch[],
   agentUrl: string,
-  options: WatchOptions,
+  options: AgentWatchOptions,
 ): RunningWatches {
   let running: readonly Running[] = [];
   const replace = (wanted: readonly ConfiguredWatch[]) => {
@@ -79,7 +79,7 @@ export function startWatches(
   };
 }
 
-async function follow(running: Running, agent: URL, options: WatchOptions): Promise<void> {
+async function follow(running: Running, agent: URL, options: AgentWatchOptions): Promise<void> {
   const { logger, facilities = systemFacilities } = options;
   const [{ watch }, { signal }] = [running, running.stopping];
   const place = () => ({ file: running.watch.file, line: running.watch.line });
@@ -126,7 +126,7 @@ async function read(
   watch: ConfiguredWatch,
   agent: URL,
   index: string,
-  { connect, facilities = systemFacilities }: WatchOptions,
+  { connect, facilities = systemFacilities }: AgentWatchOptions,
   signal: AbortSignal,
 ): Promise<Result> {
   const blocking = index === '' ? '' : `${watch.path.includes('?') ? '&' : '?'}index=${index}&wait=${waitSeconds}s`;

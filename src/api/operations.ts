@@ -1,6 +1,6 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { CatalogRegistration, CatalogRemoval } from '../consul/catalog-requests.ts';
-import type { CheckDefinition, ServiceDefinition } from '../consul/definitions.ts';
+import type { CheckDefinition, ConsulDefinition } from '../consul/definitions.ts';
 import { type AuditService, lockRevocation } from '../model/access/audit.ts';
 import { invitationTarget } from '../model/access/invitations.ts';
 import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts';
@@ -25,7 +25,7 @@ import type {
 } from '../model/service.ts';
 import type { IdentityRecord, TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../model/validation/token-request.ts';
-import type { Follower } from '../model/xds/following.ts';
+import type { Subscriber } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { reportCalls } from './access/call-reports.ts';
@@ -139,7 +139,7 @@ const ofAgent = <In, Out = void>(run: (agent: ConsulAgent, input: In) => Promise
 
 interface AgentRegistration {
   readonly agent: string;
-  readonly service: ServiceDefinition;
+  readonly service: ConsulDefinition;
   readonly keepsChecks: boolean;
 }
 
@@ -259,7 +259,7 @@ export const operations = {
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
   stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
   watch: watchAnyEvents as Operation<InstanceWatchQuery, AsyncIterator<WatchEvent>>,
-  follow: watch((services, follower: Follower, options) => compatOf(services).follow(follower, options)),
+  follow: watch((services, follower: Subscriber, options) => compatOf(services).follow(follower, options)),
 
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),

@@ -32,7 +32,7 @@ import type {
 import { type ReportingClient, reportingClients } from './by-name/reporting-client.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
-import type { Transport } from './calls/member.ts';
+import type { ClientTransport } from './calls/member.ts';
 import { responsesOf } from './calls/pages.ts';
 import { RegistryCalls } from './calls/registry-calls.ts';
 import { warnOnce, warnWithoutEnvironment } from './calls/warnings.ts';
@@ -53,7 +53,7 @@ import {
 import { ClientLocks, type LockOptions } from './locks/acquiring.ts';
 import type { HeldLock } from './locks/held-lock.ts';
 import { keepRegistered } from './registration/first-registration.ts';
-import { HeartbeatBatches } from './registration/heartbeat-batches.ts';
+import { HeartbeatSender } from './registration/heartbeat-batches.ts';
 import type { KeepOptions } from './registration/keep-options.ts';
 import type { KeptRegistration } from './registration/kept-registration.ts';
 import { checkRegistrationOptions } from './registration/misplaced-fields.ts';
@@ -97,7 +97,7 @@ export interface ReadRequestOptions extends RequestOptions {
 export class ManifestClient {
   /** The lower-level calls. Their reads also return the revision, the leader and the age of each response. */
   readonly calls: RegistryCalls;
-  readonly #heartbeats: HeartbeatBatches;
+  readonly #heartbeats: HeartbeatSender;
   readonly #finder: Finder;
   readonly #locks: ClientLocks;
   readonly #reporting: ReportingClient;
@@ -111,7 +111,7 @@ export class ManifestClient {
    * @param variable the value of `MANIFEST_ENVIRONMENT`
    * @internal
    */
-  constructor(transport: Transport, members: MemberAddresses, settings: ClientSettings, variable?: string) {
+  constructor(transport: ClientTransport, members: MemberAddresses, settings: ClientSettings, variable?: string) {
     const addresses = typeof members === 'string' ? members.split(',') : [members].flat();
     checkAddresses(addresses);
     const named = addresses.map((address) => String(address).trim()).filter((address) => address !== '');
@@ -121,7 +121,7 @@ export class ManifestClient {
       typeof given === 'object' || given === undefined ? [variable, 'MANIFEST_ENVIRONMENT'] : [given];
     const environment = name === undefined || name === '' ? undefined : checkedEnvironment(name, setting);
     this.calls = new RegistryCalls(transport, named, { ...settings, environment: clock });
-    this.#heartbeats = new HeartbeatBatches(this.calls);
+    this.#heartbeats = new HeartbeatSender(this.calls);
     this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
     this.#locks = new ClientLocks(this.calls);
     this.#members = named;

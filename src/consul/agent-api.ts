@@ -66,7 +66,7 @@ interface ShownCheck {
   readonly Type?: unknown;
 }
 
-export interface ServiceHealth {
+export interface AgentServiceHealth {
   readonly AggregatedStatus: AggregatedStatus;
   readonly Service: object;
   readonly Checks: readonly ShownCheck[];
@@ -76,7 +76,7 @@ function worstOf(statuses: readonly string[]): AggregatedStatus {
   return (['maintenance', 'critical', 'warning'] as const).find((status) => statuses.includes(status)) ?? 'passing';
 }
 
-export function serviceHealthOf(Service: object, Checks: readonly ShownCheck[]): ServiceHealth {
+export function serviceHealthOf(Service: object, Checks: readonly ShownCheck[]): AgentServiceHealth {
   const AggregatedStatus = worstOf(Checks.map(({ Type, Status }) => (Type === 'maintenance' ? Type : Status)));
   return { AggregatedStatus, Service, Checks };
 }
@@ -89,7 +89,7 @@ export function serviceHealthOf(Service: object, Checks: readonly ShownCheck[]):
 export function agentHealthResponse(
   by: 'name' | 'id',
   wanted: string,
-  found: readonly ServiceHealth[],
+  found: readonly AgentServiceHealth[],
   wish: { readonly format: string | undefined; readonly accept: unknown },
 ): { readonly status: number; readonly headers: Readonly<Record<string, string>>; readonly body: string } {
   const worst = worstOf(found.map(({ AggregatedStatus }) => AggregatedStatus));

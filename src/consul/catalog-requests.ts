@@ -2,11 +2,11 @@ import { agentCheckId, maxNodeMetaBytes } from '../model/nodes/nodes.ts';
 import { checkJson } from '../model/validation/json-values.ts';
 import {
   type CheckDefinition,
+  type ConsulDefinition,
   checkIn,
   lineIn,
   metaIn,
   refuseUnspecifiedAddress,
-  type ServiceDefinition,
   serviceIn,
 } from './definitions.ts';
 import type { ExternalNode } from './external-nodes.ts';
@@ -28,7 +28,7 @@ export interface CatalogRegistration extends OfNode {
   readonly node: ExternalNode;
   /** Whether an existing node keeps its address and its meta. */
   readonly keepsNode: boolean;
-  readonly service?: ServiceDefinition | undefined;
+  readonly service?: ConsulDefinition | undefined;
   /** A request without a service can add a check to an existing one. */
   readonly check?: CatalogCheck | undefined;
 }

@@ -16,7 +16,7 @@ export interface CheckDefinition extends ConsulCheck {
   readonly check: CheckBody & { readonly id: string };
 }
 
-export interface ServiceDefinition extends Omit<ConsulService, 'checks'> {
+export interface ConsulDefinition extends Omit<ConsulService, 'checks'> {
   readonly checks: readonly CheckDefinition[];
 }
 
@@ -41,12 +41,12 @@ const unsupportedChecks = [
  * @param source the client's address, which is used if the service names no address
  * @throws RegistryError `validation_error`, or `not_found` for a feature of Consul that Manifest does not have
  */
-export function parseService(body: unknown, agent: string, source: string): ServiceDefinition {
+export function parseService(body: unknown, agent: string, source: string): ConsulDefinition {
   return serviceIn(fieldsOfBody(body, known.serviceFields), 'Name', agent, source);
 }
 
 /** @param nameField the field that has the service's name, which is `Service` in the catalog */
-export function serviceIn(fields: Fields, nameField: string, agent: string, source: string): ServiceDefinition {
+export function serviceIn(fields: Fields, nameField: string, agent: string, source: string): ConsulDefinition {
   const name = lineIn(fields, nameField);
   if (name === '') throw invalid(`Missing service name. Set ${nameField}.`);
   const id = lineIn(fields, 'ID') || name;
@@ -120,7 +120,7 @@ export function parseCheckUpdate(body: unknown): { readonly status: CheckStatus;
 }
 
 /** Adds checks to a service or a node. A check whose id exists replaces the earlier check and keeps its position. */
-export function withChecks<T extends Pick<ServiceDefinition, 'checks'>>(owner: T, more: readonly CheckDefinition[]): T {
+export function withChecks<T extends Pick<ConsulDefinition, 'checks'>>(owner: T, more: readonly CheckDefinition[]): T {
   const byId = new Map([...owner.checks, ...more].map((each) => [each.check.id, each]));
   return { ...owner, checks: [...byId.values()] };
 }

@@ -9,7 +9,7 @@ import { nodeOf, type ShownNode } from '../model/consul/shown-service.ts';
 import type { Instance } from '../model/machine.ts';
 import { agentService, standsForNodes } from '../model/nodes/nodes.ts';
 import { sortedJson } from '../model/validation/json-values.ts';
-import type { CheckDefinition, ServiceDefinition } from './definitions.ts';
+import type { CheckDefinition, ConsulDefinition } from './definitions.ts';
 import { invalid } from './fields.ts';
 import { type RegistrationParts, registrationOfNode } from './hosted-registration.ts';
 import { toDefinition } from './mapping.ts';
@@ -46,7 +46,7 @@ export function toNodeRegistration(node: ExternalNode): RegistrationParts {
 }
 
 /** Gives a service the current copy of its node. @throws RegistryError `validation_error` */
-export function atNode(service: ServiceDefinition, node: ExternalNode): ServiceDefinition {
+export function atNode(service: ConsulDefinition, node: ExternalNode): ConsulDefinition {
   if (standsForNodes(nativeName(service.name)))
     throw invalid(`Invalid Service: "${agentService}" stands for the nodes. Choose another name.`);
   const own = service.checks.filter(({ ofNode }) => !ofNode);
@@ -68,12 +68,12 @@ export function atNode(service: ServiceDefinition, node: ExternalNode): ServiceD
 }
 
 /** A service that was stored before its node does not say whether it has named an address, so equal addresses decide. */
-function followsNode(service: ServiceDefinition): boolean {
+function followsNode(service: ConsulDefinition): boolean {
   if (service.external) return service.external.hasNodeAddress === true;
   return service.others.Node !== undefined && service.address === nodeOf(service).address;
 }
 
-type NodeCopy = Pick<ServiceDefinition, 'others' | 'checks'> & { readonly external: Pick<ExternalNode, 'meta'> };
+type NodeCopy = Pick<ConsulDefinition, 'others' | 'checks'> & { readonly external: Pick<ExternalNode, 'meta'> };
 
 function copyOf({ name, address, meta, checks }: ExternalNode): NodeCopy {
   return { others: { Node: { name, address } }, external: { meta }, checks };

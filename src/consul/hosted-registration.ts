@@ -12,7 +12,7 @@ import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } fr
 import { type RefusedService, refusedKey } from '../model/nodes/refused-services.ts';
 import type { Registration, Ttl } from '../model/records.ts';
 import { sortedJson } from '../model/validation/json-values.ts';
-import { parseService, type ServiceDefinition } from './definitions.ts';
+import { type ConsulDefinition, parseService } from './definitions.ts';
 import { toRegistration } from './mapping.ts';
 
 /** These times do not follow the cluster's options, because the agents rely on them to stop the holders of locks. */
@@ -59,7 +59,7 @@ function ofService({ node, checks }: HostedInstance, sent: unknown): Registratio
   const service = parseService(sent, node.name, node.address);
   if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
   // The kinds and schemes of the checks decide whether the interface is REST, gRPC or TCP.
-  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node, is_https }): ServiceDefinition['checks'] => {
+  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node, is_https }): ConsulDefinition['checks'] => {
     if (of_node || (kind !== 'http' && kind !== 'grpc')) return [];
     return [{ name, notes, status, check: { id, type: kind, ...(is_https && { target: 'https:' }) } }];
   });
@@ -71,7 +71,7 @@ function ofService({ node, checks }: HostedInstance, sent: unknown): Registratio
 /** No service has an empty id, so `consulKey` finds the node's own instance under that id. */
 export function registrationOfNode(
   node: HostNode,
-  own: Pick<ServiceDefinition, 'others' | 'checks' | 'external'>,
+  own: Pick<ConsulDefinition, 'others' | 'checks' | 'external'>,
   refused: readonly RefusedService[] = [],
 ): RegistrationParts {
   const agent = node.name.toLowerCase();

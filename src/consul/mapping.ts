@@ -10,13 +10,13 @@ import type { Metadata, Registration, RegistrationBody } from '../model/records.
 import { checkInterface } from '../model/validation/interfaces.ts';
 import { isTag, metadata as metadataSchema } from '../model/validation/registration-schemas.ts';
 import { maxIndexedValues } from '../model/validation/validation.ts';
-import type { ServiceDefinition } from './definitions.ts';
+import type { ConsulDefinition } from './definitions.ts';
 
 /** The native metadata gets at most this much of `Meta`, and as much again of the tags. Only Consul's clients see the rest. */
 const maxCopiedBytes = 3_000;
 
 /** Converts a service of Consul into a registration. It is permanent, because Consul's clients send no heartbeats. */
-export function toRegistration(service: ServiceDefinition): {
+export function toRegistration(service: ConsulDefinition): {
   readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
   readonly compat: Compat;
 } {
@@ -47,7 +47,7 @@ function detailsOf({ name, notes, status, ofNode, shown }: ConsulCheck): ConsulC
 }
 
 /** Reverses `toRegistration`. Returns `null` for an instance that was not registered through Consul's API. */
-export function toDefinition({ compat, checks = [] }: Registration): ServiceDefinition | null {
+export function toDefinition({ compat, checks = [] }: Registration): ConsulDefinition | null {
   if (!compat) return null;
   const defined = compat.consul.checks.flatMap((own, position) => {
     const check = checks[position];
@@ -56,7 +56,7 @@ export function toDefinition({ compat, checks = [] }: Registration): ServiceDefi
   return { ...compat.consul, checks: defined };
 }
 
-function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition): Record<string, string> {
+function interfacesOf({ address, port, meta, checks, others }: ConsulDefinition): Record<string, string> {
   const at = (to: number) => endpointText({ host: address.replace(/^\[(.*)\]$/, '$1'), port: to });
   const checkOf = (type: string) => checks.find(({ check, ofNode }) => !ofNode && check.type === type)?.check;
   const isSecure = meta.secure === undefined ? /^https:/i.test(checkOf('http')?.target ?? '') : meta.secure === 'true';
@@ -71,7 +71,7 @@ function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition
 }
 
 /** Returns a warning for each entry of `Meta` that does not have the effect which its key has in native metadata. */
-export function metaProblems(meta: ServiceDefinition['meta']): readonly string[] {
+export function metaProblems(meta: ConsulDefinition['meta']): readonly string[] {
   const kept = metadataOf({ meta, tags: [] });
   const problems = Object.entries(meta).flatMap(([key, value]) => {
     if (value.trim() === '') return [];
@@ -98,7 +98,7 @@ export function metaProblems(meta: ServiceDefinition['meta']): readonly string[]
   return ofMinimum === null ? problems : [...problems, ofMinimum];
 }
 
-function metadataOf({ meta, tags }: Pick<ServiceDefinition, 'meta' | 'tags'>): Metadata {
+function metadataOf({ meta, tags }: Pick<ConsulDefinition, 'meta' | 'tags'>): Metadata {
   const environment = environmentIn(meta);
   const entries = Object.entries({ ...meta, ...(environment && { environment }) }).filter(
     ([key, value]) => metadataSchema.safeParse({ [key]: value }).success,

@@ -1,6 +1,6 @@
 import { inFairOrder } from '../base/fair-order.ts';
 import {
-  type Caller,
+  type CallingService,
   type CallReport,
   type CallReports,
   callFailures,
@@ -85,7 +85,7 @@ export class CallReportStore implements CallReports {
     return Array.from(this.#byService.get(service) ?? [], toStoredReport);
   }
 
-  from({ name, id, environment }: Caller): readonly StoredCallReport[] {
+  from({ name, id, environment }: CallingService): readonly StoredCallReport[] {
     return [...(this.#byCaller.get(id) ?? [])]
       .filter((each) => each.callerName === name && each.environment === (environment ?? ''))
       .map(toStoredReport);

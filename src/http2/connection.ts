@@ -4,7 +4,7 @@ import { FloodLimit } from './flood-limit.ts';
 import { type Frame, FrameReader, withoutPadding } from './frame-reader.ts';
 import { appendFrame, appendFrameOf, appendNumberFrame, frameFlag, frameType, writeUint32 } from './frames.ts';
 import { HpackDecoder } from './hpack/decoder.ts';
-import type { Field } from './hpack/tables.ts';
+import type { FieldLine } from './hpack/tables.ts';
 import { ReceiveWindow } from './receive-window.ts';
 import { areValidTrailers, type RequestHead, requestHead } from './request-head.ts';
 import { Sender } from './sender.ts';
@@ -25,7 +25,7 @@ export interface ConnectionOptions {
   /**
    * Header fields that occur in many responses, and so belong in the HPACK table. They are compared by object identity.
    */
-  readonly repeatedFields: ReadonlySet<Field>;
+  readonly repeatedFields: ReadonlySet<FieldLine>;
   /** A monotonic clock, for limits per second. */
   readonly nowMs: () => number;
 }
@@ -38,7 +38,7 @@ export interface ConnectionListener {
 
 const pingPayload = Buffer.alloc(8);
 
-const tooLargeHead: readonly Field[] = [{ name: ':status', value: '431' }];
+const tooLargeHead: readonly FieldLine[] = [{ name: ':status', value: '431' }];
 
 /** The server's side of an HTTP/2 connection (RFC 9113): bytes in, events and bytes out. */
 export class ServerConnection implements StreamOwner {
@@ -268,7 +268,7 @@ export class ServerConnection implements StreamOwner {
     else this.#controlFrames.take();
   }
 
-  #request(streamId: number, fields: readonly Field[] | null, isEnd: boolean): void {
+  #request(streamId: number, fields: readonly FieldLine[] | null, isEnd: boolean): void {
     // A request after GOAWAY is ignored. The client retries it on another connection.
     if (this.#isShuttingDown) return;
     this.#lastStreamId = streamId;
@@ -295,7 +295,7 @@ export class ServerConnection implements StreamOwner {
     else if (isEnd) this.#requestEnded(stream);
   }
 
-  #trailers(stream: Stream, fields: readonly Field[] | null, isEnd: boolean): void {
+  #trailers(stream: Stream, fields: readonly FieldLine[] | null, isEnd: boolean): void {
     if (stream.isRemoteEnded) this.#streamError(stream, errorCode.streamClosed);
     else if (!isEnd || !fields || !areValidTrailers(fields)) this.#streamError(stream, errorCode.protocolError);
     else this.#requestEnded(stream);

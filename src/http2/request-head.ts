@@ -1,4 +1,4 @@
-import type { Field } from './hpack/tables.ts';
+import type { FieldLine } from './hpack/tables.ts';
 
 /** The header section of a request. */
 export interface RequestHead {
@@ -7,7 +7,7 @@ export interface RequestHead {
   readonly path: string;
   readonly authority: string | undefined;
   /** The regular header fields, without pseudo-header fields such as `:path`. */
-  readonly fields: readonly Field[];
+  readonly fields: readonly FieldLine[];
   /** The value of the `content-length` header. */
   readonly contentLength: number | undefined;
 }
@@ -16,14 +16,14 @@ const connectionFields = new Set(['connection', 'proxy-connection', 'keep-alive'
 
 /** @returns `null` when the request is malformed (RFC 9113, sections 8.1.1 to 8.3.1) */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function requestHead(fields: readonly Field[]): RequestHead | null {
+export function requestHead(fields: readonly FieldLine[]): RequestHead | null {
   let method: string | undefined;
   let scheme: string | undefined;
   let path: string | undefined;
   let authority: string | undefined;
   let regular = 0;
   for (; fields[regular]?.name[0] === ':'; regular++) {
-    const { name, value } = fields[regular] as Field;
+    const { name, value } = fields[regular] as FieldLine;
     if (!isValidValue(value)) return null;
     if (name === ':method' && method === undefined) method = value;
     else if (name === ':scheme' && scheme === undefined) scheme = value;
@@ -44,11 +44,11 @@ export function requestHead(fields: readonly Field[]): RequestHead | null {
   return { method, scheme, path, authority, fields: rest, contentLength };
 }
 
-export function areValidTrailers(fields: readonly Field[]): boolean {
+export function areValidTrailers(fields: readonly FieldLine[]): boolean {
   return fields.every(isValidField);
 }
 
-function isValidField({ name, value }: Field): boolean {
+function isValidField({ name, value }: FieldLine): boolean {
   if (!isValidName(name) || !isValidValue(value) || connectionFields.has(name)) return false;
   return name !== 'te' || value === 'trailers';
 }

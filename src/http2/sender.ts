@@ -9,7 +9,7 @@ import {
   writeFrameHeader,
 } from './frames.ts';
 import { HpackEncoder } from './hpack/encoder.ts';
-import type { Field } from './hpack/tables.ts';
+import type { FieldLine } from './hpack/tables.ts';
 import { Output } from './output.ts';
 import {
   applySettings,
@@ -50,7 +50,7 @@ export class Sender {
    * @param onOutput is called when `take` has more bytes to return
    * @param onEnd is called when the last frame of a response is in the output
    */
-  constructor(repeated: ReadonlySet<Field>, onOutput: () => void, onEnd: (stream: Stream) => void) {
+  constructor(repeated: ReadonlySet<FieldLine>, onOutput: () => void, onEnd: (stream: Stream) => void) {
     this.#encoder = new HpackEncoder(repeated);
     this.#onOutput = onOutput;
     this.#onEnd = onEnd;
@@ -194,7 +194,7 @@ export class Sender {
     }
   }
 
-  #sendFields(stream: Stream, fields: readonly Field[], isEnd: boolean): void {
+  #sendFields(stream: Stream, fields: readonly FieldLine[], isEnd: boolean): void {
     const out = this.output();
     const start = out.append(frameHeaderBytes);
     this.#encoder.encode(fields, out);

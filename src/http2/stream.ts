@@ -1,4 +1,4 @@
-import type { Field } from './hpack/tables.ts';
+import type { FieldLine } from './hpack/tables.ts';
 import type { ReceiveWindow } from './receive-window.ts';
 
 /** Receives the request of one stream after its header section. */
@@ -38,10 +38,10 @@ export class Stream {
 
   sendWindow: number;
   /** `head`, `content` and `trailers` hold the parts of the response that are not sent yet. */
-  head: readonly Field[] | null = null;
+  head: readonly FieldLine[] | null = null;
   readonly content: Buffer[] = [];
   isLocalEnded = false;
-  trailers: readonly Field[] | null = null;
+  trailers: readonly FieldLine[] | null = null;
 
   constructor(id: number, sendWindow: number, owner: StreamOwner) {
     this.id = id;
@@ -58,7 +58,7 @@ export class Stream {
    * Sends the response headers.
    * @param isEnd true if the response has no body
    */
-  respond(head: readonly Field[], isEnd = false): void {
+  respond(head: readonly FieldLine[], isEnd = false): void {
     this.head = head;
     this.isLocalEnded = isEnd;
     this.#owner.send(this);
@@ -71,7 +71,7 @@ export class Stream {
   }
 
   /** Ends the response. */
-  end(trailers: readonly Field[] | null = null): void {
+  end(trailers: readonly FieldLine[] | null = null): void {
     this.isLocalEnded = true;
     this.trailers = trailers;
     this.#owner.send(this);

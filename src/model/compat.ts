@@ -7,7 +7,7 @@ import type { HostedCheckKind } from './nodes/hosted.ts';
 import type { Environment, Registration, RegistrationBody, Ttl } from './records.ts';
 import type { InstanceKey, ServedOptions } from './service.ts';
 import type { SourceRecord } from './sources/sources.ts';
-import type { Follower, Following } from './xds/following.ts';
+import type { Following, Subscriber } from './xds/following.ts';
 
 /**
  * The data that a client of Consul's API registered, kept so that it can read it back unchanged. Manifest's own APIs do
@@ -158,7 +158,7 @@ export interface CompatService {
    * Adds a follower, until `options.signal` is aborted.
    * @throws RegistryError `service_unavailable` if this member cannot serve stale reads
    */
-  follow(follower: Follower, options: ServedOptions): Promise<Following>;
+  follow(follower: Subscriber, options: ServedOptions): Promise<Following>;
   /**
    * Finds an instance by a key from `consulKey`. A stale read asks the leader only if this member does not know the
    * instance.

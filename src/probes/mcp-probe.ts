@@ -5,7 +5,7 @@ import type { McpFindings } from '../model/checks/mcp-findings.ts';
 import type { Attempt } from './attempt.ts';
 import { resultOfStatus } from './http-probe.ts';
 import { asksForLogin, hasCredentials } from './mcp-login.ts';
-import { type Fields, methodNotFound, type Reply, reasonOf } from './mcp-replies.ts';
+import { type McpFields, type McpReply, methodNotFound, reasonOf } from './mcp-replies.ts';
 import { lineOf, listTools } from './mcp-tool-list.ts';
 import { type Headers, McpTransport, openSse } from './mcp-transports.ts';
 import { withRedirect } from './redirects.ts';
@@ -70,7 +70,7 @@ class McpProbe {
   }
 
   /** @returns the result of `server/discover`, or `null` if the server does not have the current revision */
-  async #discover(): Promise<Fields | null> {
+  async #discover(): Promise<McpFields | null> {
     const { result } = await this.#transport.call('server/discover', statelessParams, headersOf('server/discover'));
     // Some older servers return an empty result for every method that they do not know.
     return Array.isArray(result?.supportedVersions) && result.supportedVersions.includes(currentRevision)
@@ -79,7 +79,7 @@ class McpProbe {
   }
 
   /** A server that has not replied to `server/discover` is either slow, or an older one that ignores unknown methods. */
-  #inAnyRevision(discovery: Promise<Fields | null>): Promise<ProbeResult> {
+  #inAnyRevision(discovery: Promise<McpFields | null>): Promise<ProbeResult> {
     const older = this.#inOlderRevision();
     const afterDiscovery = discovery
       .catch(() => null)
@@ -96,7 +96,7 @@ class McpProbe {
     return Promise.race([afterDiscovery, unlessFailed]);
   }
 
-  #inCurrentRevision(server: Fields): Promise<ProbeResult> {
+  #inCurrentRevision(server: McpFields): Promise<ProbeResult> {
     return this.#passed('Responded to server/discover', server, statelessParams, headersOf('tools/list'));
   }
 
@@ -106,7 +106,7 @@ class McpProbe {
   }
 
   /** @param refusal the reply to the POST, which is reported if the target does not speak HTTP+SSE either */
-  async #overSse(refusal: Reply): Promise<ProbeResult> {
+  async #overSse(refusal: McpReply): Promise<ProbeResult> {
     const { response, transport, isForeign } = await openSse(this.#check, this.#attempt);
     if (isForeign) return foreignEndpoint;
     if (!transport) return this.#failed('initialize', isTurnedAway({ response }) ? { response } : refusal);
@@ -115,7 +115,7 @@ class McpProbe {
   }
 
   /** @param greeting the reply to `initialize` */
-  async #inSession(greeting: Reply): Promise<ProbeResult> {
+  async #inSession(greeting: McpReply): Promise<ProbeResult> {
     if (!greeting.result) return this.#failed('initialize', greeting);
     const id = greeting.response.headers['mcp-session-id']?.toString();
     const agreed = /^[\d-]{10}$/.exec(String(greeting.result.protocolVersion))?.[0] ?? sessionRevision;
@@ -132,9 +132,9 @@ class McpProbe {
   }
 
   /** Reads the tools of a server that works. @param server the result of `server/discover` or `initialize` */
-  async #passed(output: string, server: Fields, params: Fields, headers: Headers): Promise<ProbeResult> {
+  async #passed(output: string, server: McpFields, params: McpFields, headers: Headers): Promise<ProbeResult> {
     this.#attempt.passed = { status: 'passing', output };
-    const readPage = (page: Fields) => this.#transport.call('tools/list', { ...params, ...page }, headers);
+    const readPage = (page: McpFields) => this.#transport.call('tools/list', { ...params, ...page }, headers);
     // The other half of the remaining time is for ending the session.
     const { toolList, problem } = Object(server.capabilities).tools
       ? await listTools(readPage, (this.#untilMs - performance.now()) / 2)
@@ -149,7 +149,7 @@ class McpProbe {
     return result;
   }
 
-  async #failed(method: string, reply: Reply): Promise<CheckResult> {
+  async #failed(method: string, reply: McpReply): Promise<CheckResult> {
     const { response } = reply;
     const isAnonymous = !hasCredentials(this.#check);
     if (isAnonymous && (await asksForLogin(response, this.#check, this.#attempt))) {
@@ -173,18 +173,18 @@ function headersOf(method: string): Headers {
 }
 
 /** A server of the transport HTTP+SSE does not accept messages at the URL of its stream. */
-function mayUseSse(greeting: Reply): boolean {
+function mayUseSse(greeting: McpReply): boolean {
   const { response, result, errorCode } = greeting;
   const hasReplied = result !== undefined || (errorCode !== undefined && response.statusCode === 200);
   return !hasReplied && !isTurnedAway(greeting);
 }
 
 /** Whether the status is about rights, load or a failure of the server. Another transport would get the same status. */
-function isTurnedAway({ response: { statusCode = 0 } }: Reply): boolean {
+function isTurnedAway({ response: { statusCode = 0 } }: McpReply): boolean {
   return [401, 403, 429].includes(statusCode) || (statusCode >= 500 && statusCode !== 501);
 }
 
-function descriptionOf({ serverInfo, _meta, instructions }: Fields): string {
+function descriptionOf({ serverInfo, _meta, instructions }: McpFields): string {
   const { description } = Object(serverInfo ?? Object(_meta)['io.modelcontextprotocol/serverInfo']);
   const parts = new Set([description, instructions].map((text) => lineOf(text, maxDescriptionLength)));
   return lineOf([...parts].join(' '), maxDescriptionLength);

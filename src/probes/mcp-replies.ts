@@ -1,13 +1,13 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { type HttpResponse, resultOfStatus } from './http-probe.ts';
 
-export type Fields = Readonly<Record<string, unknown>>;
+export type McpFields = Readonly<Record<string, unknown>>;
 
 /** What an MCP server has returned for one request. */
-export interface Reply {
+export interface McpReply {
   /** The HTTP response to the request. */
   readonly response: HttpResponse;
-  readonly result?: Fields | undefined;
+  readonly result?: McpFields | undefined;
   /** The code of a JSON-RPC error. Its message is dropped, because the output of a check never shows text of the target. */
   readonly errorCode?: number | undefined;
   /** Whether the probe stopped reading because the reply exceeds its limit. */
@@ -25,7 +25,7 @@ const errorNames: Readonly<Record<number, string>> = {
 };
 
 /** Says why a reply has no result, for the output of the check. */
-export function reasonOf({ response, errorCode, isTooLarge }: Reply): string {
+export function reasonOf({ response, errorCode, isTooLarge }: McpReply): string {
   if (isTooLarge) return 'The response is too large';
   const http = resultOfStatus(response);
   if (errorCode === undefined) return http.output;
@@ -38,7 +38,7 @@ export function isEventStream({ headers }: HttpResponse): boolean {
 }
 
 /** Reads server-sent events from a response, which can stay open between two reads. */
-export class EventReader {
+export class SseReader {
   readonly #parts: AsyncIterator<string>;
   readonly #events: EventSourceMessage[] = [];
   readonly #parser = createParser({ onEvent: (event) => this.#events.push(event) });
@@ -63,8 +63,8 @@ export class EventReader {
   }
 
   /** Waits for the reply to the request with this id. The server's own requests can have the same id, and are skipped. */
-  async replyTo(id: number, response: HttpResponse, maxLength: number): Promise<Reply> {
-    const isReply = ({ id: own, method }: Fields) => own === id && method === undefined;
+  async replyTo(id: number, response: HttpResponse, maxLength: number): Promise<McpReply> {
+    const isReply = ({ id: own, method }: McpFields) => own === id && method === undefined;
     // Some servers of the transport HTTP+SSE open their stream for a POST, too. No reply ever arrives on that stream.
     const found = await this.find(({ event, data }) => event === 'endpoint' || isReply(objectIn(data)), maxLength);
     if (typeof found === 'string') return { response, isTooLarge: found === 'too-large' };
@@ -73,14 +73,14 @@ export class EventReader {
 }
 
 /** Reads a reply from the body of its response, which is one JSON message or a stream of events. */
-export async function replyIn(response: HttpResponse, id: number, maxLength: number): Promise<Reply> {
-  if (isEventStream(response)) return new EventReader(response).replyTo(id, response, maxLength);
+export async function replyIn(response: HttpResponse, id: number, maxLength: number): Promise<McpReply> {
+  if (isEventStream(response)) return new SseReader(response).replyTo(id, response, maxLength);
   const message = await jsonIn(response, maxLength);
   return message ? replyOf(response, message) : { response, isTooLarge: resultOfStatus(response).status === 'passing' };
 }
 
 /** @returns `null` if the body is longer than `maxLength`, and an empty object if it is no JSON object */
-export async function jsonIn(response: HttpResponse, maxLength: number): Promise<Fields | null> {
+export async function jsonIn(response: HttpResponse, maxLength: number): Promise<McpFields | null> {
   let text = '';
   for await (const part of response.setEncoding('utf8')) {
     text += part;
@@ -89,13 +89,13 @@ export async function jsonIn(response: HttpResponse, maxLength: number): Promise
   return objectIn(text);
 }
 
-function replyOf(response: HttpResponse, { result, error }: Fields): Reply {
-  if (typeof result === 'object' && result !== null) return { response, result: result as Fields };
+function replyOf(response: HttpResponse, { result, error }: McpFields): McpReply {
+  if (typeof result === 'object' && result !== null) return { response, result: result as McpFields };
   const { code } = Object(error);
   return { response, errorCode: Number.isSafeInteger(code) ? code : undefined };
 }
 
-function objectIn(text: string): Fields {
+function objectIn(text: string): McpFields {
   try {
     return Object(JSON.parse(text));
   } catch {

@@ -1,6 +1,6 @@
 import type { McpTool, McpToolList } from '../model/checks/mcp-findings.ts';
 import { descriptionLengths, maxBytesWithTools, startOf, toolsWithin } from '../model/checks/mcp-tools.ts';
-import { type Reply, reasonOf } from './mcp-replies.ts';
+import { type McpReply, reasonOf } from './mcp-replies.ts';
 
 const maxPages = 100;
 
@@ -11,9 +11,9 @@ const maxTools = 5_000;
 const validName = /^\P{Surrogate}{1,128}$/u;
 
 /** Sends one `tools/list` request. */
-type ReadPage = (params: { readonly cursor?: string }) => Promise<Reply>;
+type ReadPage = (params: { readonly cursor?: string }) => Promise<McpReply>;
 
-export interface Listing {
+export interface ToolListing {
   /** Absent if a page failed or was late, because a part of the list must not replace the whole stored list. */
   readonly toolList?: McpToolList;
   /** A sentence for the output of the check. */
@@ -21,7 +21,7 @@ export interface Listing {
 }
 
 /** Reads all pages of `tools/list`. Never rejects. */
-export function listTools(readPage: ReadPage, withinMs: number): Promise<Listing> {
+export function listTools(readPage: ReadPage, withinMs: number): Promise<ToolListing> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, Math.max(0, withinMs), failed('It was too slow for the timeout of the check'));
     void readPages(readPage)
@@ -35,7 +35,7 @@ export function lineOf(value: unknown, length: number): string {
   return typeof value === 'string' ? startOf(value.replace(/\s+/g, ' ').trim(), length) : '';
 }
 
-async function readPages(readPage: ReadPage): Promise<Listing> {
+async function readPages(readPage: ReadPage): Promise<ToolListing> {
   const byName = new Map<string, McpTool>();
   const cursors = new Set<string>();
   for (let params: { readonly cursor?: string } = {}; ; ) {
@@ -65,6 +65,6 @@ function listOf(byName: ReadonlyMap<string, McpTool>): McpToolList {
   return { tools, count: sorted.length };
 }
 
-function failed(reason: string): Listing {
+function failed(reason: string): ToolListing {
   return { problem: `tools/list failed: ${reason}` };
 }

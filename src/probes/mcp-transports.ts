@@ -1,7 +1,7 @@
 import type { Check } from '../model/checks/checks.ts';
 import type { Attempt } from './attempt.ts';
 import { fetchHead, type HttpResponse, maxResponseBytes, resultOfStatus } from './http-probe.ts';
-import { EventReader, type Fields, isEventStream, type Reply, replyIn } from './mcp-replies.ts';
+import { isEventStream, type McpFields, type McpReply, replyIn, SseReader } from './mcp-replies.ts';
 import type { Redirect } from './redirects.ts';
 
 export type Headers = Readonly<Record<string, string>>;
@@ -11,7 +11,7 @@ const maxReplyLength = 2 * 1024 * 1024;
 
 /** The stream on which replies arrive with HTTP+SSE. */
 interface SseStream {
-  readonly events: EventReader;
+  readonly events: SseReader;
   /** The redirect that has led to the stream and its URL for messages. */
   readonly redirect: Redirect | undefined;
 }
@@ -36,7 +36,7 @@ export class McpTransport {
     return this.#stream !== undefined;
   }
 
-  async call(method: string, params: Fields, headers: Headers): Promise<Reply> {
+  async call(method: string, params: McpFields, headers: Headers): Promise<McpReply> {
     const id = this.#nextId++;
     const response = await this.post({ id, method, params }, headers);
     const isAccepted = resultOfStatus(response).status === 'passing';
@@ -45,7 +45,7 @@ export class McpTransport {
       : replyIn(response, id, maxReplyLength);
   }
 
-  post(message: Fields, headers: Headers): Promise<HttpResponse> {
+  post(message: McpFields, headers: Headers): Promise<HttpResponse> {
     const types = { 'content-type': 'application/json', accept: 'application/json, text/event-stream' };
     const body = JSON.stringify({ jsonrpc: '2.0', ...message });
     const request = { method: 'POST', headers: { ...types, ...this.#headers, ...headers }, body };
@@ -71,7 +71,7 @@ export async function openSse(
 ): Promise<{ readonly response: HttpResponse; readonly transport?: McpTransport; readonly isForeign?: true }> {
   const response = await fetchHead(target, { headers: { accept: 'text/event-stream', ...headers } }, attempt);
   if (response.statusCode !== 200 || !isEventStream(response)) return { response };
-  const events = new EventReader(response);
+  const events = new SseReader(response);
   const first = await events.find(({ data }) => data !== '', maxResponseBytes);
   const { finalUrl } = response;
   if (typeof first === 'string' || first.event !== 'endpoint' || !URL.canParse(first.data, finalUrl.href))

@@ -1,4 +1,4 @@
-import { type Jobs, type Outcome, signOfLifeMs } from './probe-messages.ts';
+import { type Jobs, type ProbeOutcome, signOfLifeMs } from './probe-messages.ts';
 import { Prober } from './prober.ts';
 
 /** This file is the program that `ProbeProcess` starts. Its argument has the networks of the target rule, in JSON. */
@@ -8,7 +8,7 @@ const gatherMs = 100;
 
 const { allowed, only }: Record<'allowed' | 'only', readonly string[]> = JSON.parse(process.argv[2] ?? '');
 const prober = new Prober(allowed, undefined, only);
-const outcomes: Outcome[] = [];
+const outcomes: ProbeOutcome[] = [];
 let jobsInProgress = 0;
 
 function send(): void {

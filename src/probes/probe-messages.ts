@@ -1,5 +1,5 @@
 import type { Check, ProbeResult } from '../model/checks/checks.ts';
-import type { Registrant, Verdict } from '../model/checks/probes.ts';
+import type { Registrant, TargetVerdict } from '../model/checks/probes.ts';
 import type { Endpoint } from '../model/endpoints.ts';
 
 export type Job = readonly [id: number, task: 'probe' | 'vet', check: Check, registrant: Registrant];
@@ -12,7 +12,7 @@ export interface Jobs {
 }
 
 /** The probe process responds with lists of these outcomes. */
-export type Outcome = readonly [id: number, value: ProbeResult | Verdict | null];
+export type ProbeOutcome = readonly [id: number, value: ProbeResult | TargetVerdict | null];
 
 /** While the probe process has jobs, it sends a list this often, even an empty one. So the member notices a process that hangs. */
 export const signOfLifeMs = 1_000;

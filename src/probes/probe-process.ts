@@ -2,9 +2,9 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Logger } from 'pino';
 import type { Check, ProbeResult } from '../model/checks/checks.ts';
-import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
+import type { Probes, Registrant, TargetVerdict } from '../model/checks/probes.ts';
 import type { Endpoint } from '../model/endpoints.ts';
-import { type Job, type Jobs, type Outcome, signOfLifeMs } from './probe-messages.ts';
+import { type Job, type Jobs, type ProbeOutcome, signOfLifeMs } from './probe-messages.ts';
 
 /** The pause before a process that has ended starts again. */
 const restartMs = 1_000;
@@ -33,7 +33,7 @@ export class ProbeProcess implements Probes {
   #startFromMs = 0;
   #avoided: readonly Endpoint[] = [];
   #unsent: Job[] = [];
-  readonly #waiting = new Map<number, { readonly task: Job[1]; end(value: Outcome[1]): void }>();
+  readonly #waiting = new Map<number, { readonly task: Job[1]; end(value: ProbeOutcome[1]): void }>();
   #nextId = 0;
   #watchdog: NodeJS.Timeout | undefined;
   /** How long the child has had jobs and sent nothing. The watchdog adds it up, so a pause of the member does not count. */
@@ -54,8 +54,8 @@ export class ProbeProcess implements Probes {
     return (await this.#run('probe', check, registrant)) as ProbeResult | null;
   }
 
-  async vet(check: Check, registrant: Registrant): Promise<Verdict | null> {
-    return this.#isPausing ? null : ((await this.#run('vet', check, registrant)) as Verdict | null);
+  async vet(check: Check, registrant: Registrant): Promise<TargetVerdict | null> {
+    return this.#isPausing ? null : ((await this.#run('vet', check, registrant)) as TargetVerdict | null);
   }
 
   avoid(ports: readonly Endpoint[]): void {
@@ -66,7 +66,7 @@ export class ProbeProcess implements Probes {
     return !this.#child && performance.now() < this.#startFromMs;
   }
 
-  #run(task: Job[1], check: Check, registrant: Registrant): Promise<Outcome[1]> {
+  #run(task: Job[1], check: Check, registrant: Registrant): Promise<ProbeOutcome[1]> {
     return new Promise((end) => {
       const id = this.#nextId++;
       this.#waiting.set(id, { task, end });
@@ -96,7 +96,7 @@ export class ProbeProcess implements Probes {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     this.#watchdog = setInterval(() => this.#watch(), signOfLifeMs).unref();
-    child.on('message', (outcomes: readonly Outcome[]) => {
+    child.on('message', (outcomes: readonly ProbeOutcome[]) => {
       this.#silentMs = 0;
       for (const [id, value] of outcomes) this.#end(id, value);
     });
@@ -113,7 +113,7 @@ export class ProbeProcess implements Probes {
     for (const [id, { task }] of this.#waiting) if (task === 'probe') this.#end(id, stalled);
   }
 
-  #end(id: number, value: Outcome[1]): void {
+  #end(id: number, value: ProbeOutcome[1]): void {
     this.#waiting.get(id)?.end(value);
     this.#waiting.delete(id);
   }

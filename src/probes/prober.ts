@@ -1,6 +1,6 @@
 import type { CheckType, ProbedType } from '../model/checks/checks.ts';
 import { asOutput, type Check, type ProbeResult } from '../model/checks/checks.ts';
-import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
+import type { Probes, Registrant, TargetVerdict } from '../model/checks/probes.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { Attempt, ProbeEnd } from './attempt.ts';
 import { probeGrpc } from './grpc-probe.ts';
@@ -60,12 +60,12 @@ export class Prober implements Probes {
   }
 
   /** A name that has no address yet is allowed, because each probe applies the target rule again. */
-  async vet({ target }: Check, registrant: Registrant): Promise<Verdict | null> {
+  async vet({ target }: Check, registrant: Registrant): Promise<TargetVerdict | null> {
     const endpoint = endpointOf(target) as Endpoint;
     const judging = this.#judge(endpoint, registrant).then(({ verdict }) => verdict);
     const unresolved = registrant.isLocal && !registrant.hosts?.includes(endpoint.host) ? 'local' : 'allowed';
-    const timeout = new Promise<Verdict>((resolve) => setTimeout(resolve, vetMs, unresolved).unref());
-    return Promise.race([judging.catch(() => unresolved as Verdict), timeout]);
+    const timeout = new Promise<TargetVerdict>((resolve) => setTimeout(resolve, vetMs, unresolved).unref());
+    return Promise.race([judging.catch(() => unresolved as TargetVerdict), timeout]);
   }
 
   async probe(check: Check, registrant: Registrant, options: ProbeOptions = {}): Promise<ProbeResult | null> {
@@ -135,7 +135,8 @@ export class Prober implements Probes {
     const resolving = members.map(({ host }) => (host ? this.#lookups.addressesOf(host).catch(() => []) : ['']));
     const membersOnPort = (await Promise.all(resolving)).flat();
     const verdicts = all.map((address) => this.#rule.judge({ host, address, membersOnPort }, registrant));
-    const verdict = (['allowed', 'local'] as const).find((each) => verdicts.includes(each)) ?? (verdicts[0] as Verdict);
+    const verdict =
+      (['allowed', 'local'] as const).find((each) => verdicts.includes(each)) ?? (verdicts[0] as TargetVerdict);
     return { verdict, addresses: all.filter((_, at) => verdicts[at] === verdict) };
   }
 

@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
 import { inNetworks, plainAddress } from '../base/networks.ts';
-import type { Registrant, Verdict } from '../model/checks/probes.ts';
+import type { Registrant, TargetVerdict } from '../model/checks/probes.ts';
 
 /** No probe may reach these addresses, whoever registers it. A client could otherwise use a member to get at them. */
 const denied = inNetworks([
@@ -40,7 +40,7 @@ export class TargetRule {
     this.#isAllowed = inNetworks(allowed);
   }
 
-  judge({ host, address: given, membersOnPort }: Destination, registrant: Registrant): Verdict {
+  judge({ host, address: given, membersOnPort }: Destination, registrant: Registrant): TargetVerdict {
     const address = plainAddress(given);
     const isOnLoopback = isLoopback(address);
     if (!isOnLoopback && denied(address)) {

@@ -5,7 +5,7 @@ import type { Registration } from '../model/records.ts';
 import { conditionOf } from '../model/traffic.ts';
 
 /** The time at which the state of a check changes, and the revision that this change gets. */
-export interface Moment extends Stamp {
+export interface CheckMoment extends Stamp {
   readonly revision: number;
 }
 
@@ -24,7 +24,11 @@ export function positionOfTtl({ checks = [] }: RegistrationHeader): number {
 }
 
 /** Returns the state of a check after a new result. If nothing changes, it returns `before` itself. */
-export function withResult(before: CheckState | undefined, { status, output }: CheckResult, now: Moment): CheckState {
+export function withResult(
+  before: CheckState | undefined,
+  { status, output }: CheckResult,
+  now: CheckMoment,
+): CheckState {
   if (before?.status !== status)
     return { status, output, sinceMs: now.wallMs, sinceLeaseMs: now.leaseMs, revision: now.revision };
   return before.output === output ? before : { ...before, output, revision: now.revision };
@@ -38,7 +42,7 @@ export function withResult(before: CheckState | undefined, { status, output }: C
 export function firstStates(
   { checks, compat }: Registration,
   before: Instance | undefined,
-  now: Moment,
+  now: CheckMoment,
   marksFailures: boolean,
 ): CheckState[] | undefined {
   const staysOut = marksFailures && before && ['unhealthy', 'unchecked'].includes(conditionOf(before).health);
@@ -61,7 +65,7 @@ export function firstStates(
  */
 export function withoutResults(
   { checks = [], registeredAtMs }: InstanceHeader,
-  now: Moment,
+  now: CheckMoment,
   marksFailures: boolean,
   keepsOutputs: boolean,
 ): CheckState[] {
@@ -76,7 +80,7 @@ export function withoutResults(
  * Marks each check without a result as never checked, as in `withoutResults`. Otherwise Consul's API would show only a
  * warning, and proxies such as Traefik use an instance with a warning. A critical result would end other sessions.
  */
-export function afterLostLock({ checks = [], registeredAtMs }: InstanceHeader, now: Moment): CheckState[] {
+export function afterLostLock({ checks = [], registeredAtMs }: InstanceHeader, now: CheckMoment): CheckState[] {
   return checks.map((state) => {
     if (state.status !== 'unknown') return state;
     return { ...(isExcused(state) ? state : withResult(state, lockLost, now)), sinceMs: registeredAtMs };

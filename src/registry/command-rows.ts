@@ -102,12 +102,12 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
 }
 
 /** The parts of a command that are stored outside its body. Only those that are set are present. */
-export interface Requester {
+export interface CommandSender {
   readonly actor?: string;
   readonly within?: readonly string[];
 }
 
-export interface Row<C extends Command, Field extends keyof WireBodies> {
+export interface CommandRow<C extends Command, Field extends keyof WireBodies> {
   /** The field of the protobuf message that holds commands of this type. */
   readonly field: Field;
   /** The feature level that introduced the type (`levels.ts`). */
@@ -115,11 +115,11 @@ export interface Row<C extends Command, Field extends keyof WireBodies> {
   /** Returns the level that one command needs, for a type that later levels have extended. */
   readonly levelOfContent?: (command: C) => number;
   readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
-  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: Requester) => C;
+  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: CommandSender) => C;
   /** Throws an error if a command from another member must not enter the log. It is `null` for a leader's own commands. */
   readonly check: C extends LeaderCommand ? null : (command: C) => void;
 }
 
 export type Table = {
-  readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: Row<C, F> }[keyof WireBodies];
+  readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: CommandRow<C, F> }[keyof WireBodies];
 };

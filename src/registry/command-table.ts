@@ -9,7 +9,7 @@ import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { parseExpectation } from '../model/validation/expectation-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../model/validation/validation.ts';
-import type { Row, Table, WireBodies } from './command-rows.ts';
+import type { CommandRow, Table, WireBodies } from './command-rows.ts';
 import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire } from './keys/key-encoding.ts';
@@ -233,7 +233,9 @@ const table: Table = {
 export const commandTypes = Object.keys(table) as readonly Command['type'][];
 
 /** A row whose functions the compiler lets take any command. The caller must pass only commands of the row's type. */
-type AnyRow = Omit<Row<Command, keyof WireBodies>, 'check'> & { readonly check: ((command: Command) => void) | null };
+type AnyRow = Omit<CommandRow<Command, keyof WireBodies>, 'check'> & {
+  readonly check: ((command: Command) => void) | null;
+};
 
 export function rowOf(type: Command['type']): AnyRow {
   return table[type] as AnyRow;

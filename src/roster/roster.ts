@@ -26,12 +26,12 @@ export const lapseMs = 3_600_000;
 /** While nothing serves, a declared minimum and the vacancies of a long-running service are remembered for this time. */
 export const memoryMs = 7 * 24 * lapseMs;
 
-export interface Entry {
+export interface RosterEntry {
   readonly of: InstanceObservation;
 }
 
 /** A place in which nothing serves. `of` is the instance that has left the place, or that starts in it. */
-export interface Vacancy extends Entry {
+export interface Vacancy extends RosterEntry {
   readonly kind: VacancyKind;
   /** Since when the vacancy has this kind. */
   readonly sinceMs: number;
@@ -44,7 +44,7 @@ export interface Vacancy extends Entry {
 }
 
 /** The quotas cover a listed instance, so only the observations of departed instances count for the memory. */
-const measures: Measures<Entry & Partial<Vacancy>> = {
+const measures: Measures<RosterEntry & Partial<Vacancy>> = {
   bytesOf: ({ of, failure }) => (isGone(of) ? bytesOfObservation(of) + bytesOfFailure(failure) : 0),
   digestOf: ({ of, kind = '', sinceMs = 0 }) => mix(mix(mix(hashOfText(kind), of.revision), of.atMs), sinceMs),
 };
@@ -64,9 +64,9 @@ export class Roster {
   /** The vacancies that a starting instance can take, because their instances have left without a failure. */
   readonly unclaimed = new Places<Vacancy>();
   /** The instances that have not served yet, and that start in no vacancy. */
-  readonly starters = new Places<Entry>(measures);
+  readonly starters = new Places<RosterEntry>(measures);
   /** The failures that have left no vacancy. They are only mentioned. */
-  readonly notes = new Places<Entry>(measures);
+  readonly notes = new Places<RosterEntry>(measures);
   #failureSeries: readonly Series[] = [];
   #seriesBytes = 0;
   #seriesDigest = 0;

@@ -6,7 +6,7 @@ import { fates, vacancyKinds } from '../model/verdict.ts';
 import type { Series } from './crash-loops.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';
-import type { Entry, Roster, Vacancy } from './roster.ts';
+import type { Roster, RosterEntry, Vacancy } from './roster.ts';
 
 /** A large roster takes several lines, so that no line takes long to write or to read. */
 const itemsPerLine = 128;
@@ -22,8 +22,8 @@ export interface StoredRoster {
   readonly surplus?: readonly number[] | undefined;
   readonly relapses?: readonly Series[] | undefined;
   readonly vacancies?: readonly Vacancy[] | undefined;
-  readonly starters?: readonly Entry[] | undefined;
-  readonly notes?: readonly Entry[] | undefined;
+  readonly starters?: readonly RosterEntry[] | undefined;
+  readonly notes?: readonly RosterEntry[] | undefined;
 }
 
 /** A line that could not be read. It names its service if that much was readable. */
@@ -121,7 +121,7 @@ function checkedObservation(seen: InstanceObservation): InstanceObservation {
   return withShortTexts(seen);
 }
 
-function checkedEntry({ of }: Entry): Entry {
+function checkedEntry({ of }: RosterEntry): RosterEntry {
   return { of: checkedObservation(of) };
 }
 

@@ -19,7 +19,7 @@ export const snapshotPath = ({ index, term }: LogStart) => `${snapshotFolder}/${
 export const isRestored = ({ term }: LogStart) => term === 0;
 
 /** The cluster from which a backup was taken. */
-export interface Origin {
+export interface SnapshotOrigin {
   readonly clusterId: string;
   readonly clusterIdentity: string | null;
 }
@@ -27,7 +27,7 @@ export interface Origin {
 export interface Description extends StoredSnapshot {
   readonly logStartIndex: number;
   /** Only backups have an origin. */
-  readonly origin?: Origin;
+  readonly origin?: SnapshotOrigin;
 }
 
 /** The position of each complete snapshot in the folder, the newest first. */
@@ -141,7 +141,7 @@ export async function readSnapshotFile(
 export function* encodeSnapshotFile(
   meta: SnapshotMeta,
   chunks: Iterable<Uint8Array>,
-  origin: Origin,
+  origin: SnapshotOrigin,
 ): Generator<Buffer, void, undefined> {
   let [chunkCount, sizeBytes, whole] = [0, 0, 0];
   for (const chunk of chunks) {

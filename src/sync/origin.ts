@@ -4,7 +4,7 @@ import type { Facilities } from '../client/calls/facilities.ts';
 import type { InstanceKey } from '../model/service.ts';
 import type { Omissions, SourceInstance } from '../model/sources/sources.ts';
 import type { SourceHolder, SourceHolderOptions } from './holder/source-holder.ts';
-import type { Log, Problem } from './problems.ts';
+import type { SyncLog, SyncProblem } from './problems.ts';
 import type { OutageWording, Readings } from './readings.ts';
 
 /** A system whose instances a sync keeps in a source. An origin consists of its reads and its mapping. */
@@ -25,11 +25,11 @@ export interface Report {
   /** The instances of the group that the sync cannot copy. The source shows them as `omitted`. */
   readonly skipped: Omissions | undefined;
   /** Each problem is logged once, although later reports of the group repeat it. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SyncProblem[];
 }
 
 /** A report removes the instances that it lacks, so an origin reports only what it has read completely. */
-export interface Reports {
+export interface OriginReports {
   /** Replaces all groups. The source is not touched before the first call. */
   all(groups: ReadonlyMap<string, Report>): void;
   group(group: string, report: Report): void;
@@ -42,13 +42,13 @@ export interface Reports {
 }
 
 export interface OriginContext {
-  readonly report: Reports;
+  readonly report: OriginReports;
   /** The origin adds a reading for each of its loops. The source is renewed only while all of them are current. */
   readonly readings: Readings;
   /** A sync that also writes to its origin must do so only while it holds the source. */
   readonly holder: Pick<SourceHolder, 'isHolder' | 'subscribe'>;
   readonly facilities: Facilities;
-  readonly log: Log;
+  readonly log: SyncLog;
   /** This signal is aborted when the sync must stop. */
   readonly signal: AbortSignal;
 }

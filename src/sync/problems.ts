@@ -3,7 +3,7 @@ interface LogLevel {
   (fields: object, message: string): void;
 }
 
-export interface Log {
+export interface SyncLog {
   readonly info: LogLevel;
   readonly warn: LogLevel;
 }
@@ -18,14 +18,14 @@ interface DetailedProblem {
 }
 
 /** A warning for the log. */
-export type Problem = string | DetailedProblem;
+export type SyncProblem = string | DetailedProblem;
 
 /** Logs each problem once when it begins, although the sync finds it again at each comparison. */
-export class Problems {
-  readonly #log: Log;
+export class SyncProblems {
+  readonly #log: SyncLog;
   readonly #byTopic = new Map<string, ReadonlyMap<string, DetailedProblem>>();
 
-  constructor(log: Log) {
+  constructor(log: SyncLog) {
     this.#log = log;
   }
 
@@ -34,7 +34,7 @@ export class Problems {
   }
 
   /** Replaces the problems of a topic, and logs the new ones. */
-  set(topic: string, problems: readonly Problem[]): void {
+  set(topic: string, problems: readonly SyncProblem[]): void {
     const known = this.#byTopic.get(topic);
     const detailed = problems.map((each): DetailedProblem => (typeof each === 'string' ? { message: each } : each));
     const current = new Map(detailed.map((problem) => [problem.key ?? problem.message, problem]));

@@ -1,13 +1,13 @@
 import { backoffMs, jittered } from '../base/backoff.ts';
 import { type Facilities, sleep } from '../client/calls/facilities.ts';
 import { OriginError } from './origin-error.ts';
-import { type Log, type Problem, Problems } from './problems.ts';
+import { type SyncLog, type SyncProblem, SyncProblems } from './problems.ts';
 
 /** The words with which the log describes the outages of one kind of origin. */
 export interface OutageWording {
-  problemOf(error: OriginError): Problem;
+  problemOf(error: OriginError): SyncProblem;
   /** It is called when the origin is current again after a reading has failed. The failure of a part does not count. */
-  logRecovery?(log: Log): void;
+  logRecovery?(log: SyncLog): void;
 }
 
 export interface RepeatOptions {
@@ -97,19 +97,19 @@ export class Reading {
 /** The loops that together keep one copy of an origin up to date. A failure is logged once, even if all of them have it. */
 export class Readings {
   readonly #facilities: Facilities;
-  readonly #log: Log;
+  readonly #log: SyncLog;
   readonly #wording: OutageWording;
-  readonly #problems: Problems;
+  readonly #problems: SyncProblems;
   readonly #required: Reading[] = [];
   readonly #parts: Reading[] = [];
   readonly #listeners: (() => void)[] = [];
   #hasFailed = false;
 
-  constructor(facilities: Facilities, log: Log, wording: OutageWording) {
+  constructor(facilities: Facilities, log: SyncLog, wording: OutageWording) {
     this.#facilities = facilities;
     this.#log = log;
     this.#wording = wording;
-    this.#problems = new Problems(log);
+    this.#problems = new SyncProblems(log);
   }
 
   get isCurrent(): boolean {

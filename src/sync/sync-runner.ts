@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import type { Omissions, SourceInstance } from '../model/sources/sources.ts';
 import { type HolderCalls, SourceHolder, type SourceHolderOptions } from './holder/source-holder.ts';
-import type { Origin, OriginContext, Report, Reports } from './origin.ts';
-import { type Log, Problems } from './problems.ts';
+import type { Origin, OriginContext, OriginReports, Report } from './origin.ts';
+import { type SyncLog, SyncProblems } from './problems.ts';
 import { type OutageWording, Readings } from './readings.ts';
 
 /** The settings of a source that do not depend on its origin. */
@@ -18,7 +18,7 @@ export class SyncRunner {
   readonly #context: OriginContext;
   readonly #stopping = new AbortController();
 
-  constructor(calls: HolderCalls, origin: Origin, settings: SyncSettings, log: Log) {
+  constructor(calls: HolderCalls, origin: Origin, settings: SyncSettings, log: SyncLog) {
     this.holder = new SourceHolder(calls, { ...settings, ...origin.source });
     this.#origin = origin;
     this.#context = contextOf(this.holder, origin, {
@@ -58,15 +58,15 @@ export function contextOf(
 }
 
 /** Passes the reports of an origin to the holder, adds up what the groups skip, and logs their problems. */
-class HolderReports implements Reports {
+class HolderReports implements OriginReports {
   readonly #holder: SourceHolder;
-  readonly #problems: Problems;
+  readonly #problems: SyncProblems;
   readonly #skipped = new Map<string, Omissions>();
   #skippedCount = 0;
 
-  constructor(holder: SourceHolder, log: Log) {
+  constructor(holder: SourceHolder, log: SyncLog) {
     this.#holder = holder;
-    this.#problems = new Problems(log);
+    this.#problems = new SyncProblems(log);
   }
 
   all(groups: ReadonlyMap<string, Report>): void {
@@ -86,7 +86,7 @@ class HolderReports implements Reports {
     this.#holder.setGroup(group, report.instances);
   }
 
-  instance({ put, remove }: Parameters<Reports['instance']>[0]): void {
+  instance({ put, remove }: Parameters<OriginReports['instance']>[0]): void {
     if (put) this.#holder.put(put);
     if (remove) this.#holder.remove(remove);
   }

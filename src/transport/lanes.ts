@@ -1,3 +1,3 @@
 /** Each lane is a separate connection to a peer, so that a large snapshot never delays a heartbeat. */
 export const lanes = ['exchange', 'snapshots'] as const;
-export type Lane = (typeof lanes)[number];
+export type PeerLane = (typeof lanes)[number];

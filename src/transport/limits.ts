@@ -1,7 +1,7 @@
-import type { Lane } from './lanes.ts';
+import type { PeerLane } from './lanes.ts';
 import type { PeerMessage } from './transport.ts';
 
-export function laneOf(message: PeerMessage): Lane {
+export function laneOf(message: PeerMessage): PeerLane {
   const { type } = message;
   return type === 'snapshot-chunk' || type === 'snapshot-ack' || type === 'history-page' ? 'snapshots' : 'exchange';
 }
@@ -17,7 +17,7 @@ export interface QueueLimits {
  */
 export interface TransportLimits {
   /** The limits of the send queue for one peer, by lane. */
-  readonly queue: Readonly<Record<Lane, QueueLimits>>;
+  readonly queue: Readonly<Record<PeerLane, QueueLimits>>;
   /** The approximate size limit of one batch of messages. A larger message is sent alone. */
   readonly maxBatchBytes: number;
   /**

@@ -1,7 +1,7 @@
 import type { NodeId } from '../raft/types.ts';
 import { Directions } from './directions.ts';
 import { checkEnvelope } from './envelope.ts';
-import type { Lane } from './lanes.ts';
+import type { PeerLane } from './lanes.ts';
 import { defaultLimits, laneOf, type TransportLimits } from './limits.ts';
 import { decodeBatch, encodeBatch } from './peer-codec.ts';
 import {
@@ -16,7 +16,7 @@ import {
 /**
  * Decides how a message is delivered. It returns one delay in milliseconds for each copy, and an empty list for a loss.
  */
-export type Fate = (from: NodeId, to: NodeId, message: PeerMessage) => readonly number[];
+export type DeliveryRule = (from: NodeId, to: NodeId, message: PeerMessage) => readonly number[];
 
 export interface MemoryTransportOptions {
   /** Overrides `PROTOCOL_VERSION`, so that a test can act as a member of another release. */
@@ -47,7 +47,7 @@ interface Traffic {
   bytes: number;
 }
 
-interface Link extends Readonly<Record<Lane, Traffic>> {
+interface Link extends Readonly<Record<PeerLane, Traffic>> {
   isCut: boolean;
 }
 
@@ -66,7 +66,7 @@ export class MemoryNetwork {
   /**
    * Decides the delivery of each message on a link that is not cut. By default, a message arrives once, without delay.
    */
-  fate: Fate = () => [0];
+  fate: DeliveryRule = () => [0];
 
   /** @param after runs `deliver` once, `delayMs` from now and never within the call; equal delays keep their order */
   constructor(after: (delayMs: number, deliver: () => void) => void) {
@@ -135,7 +135,7 @@ export class MemoryNetwork {
     }
   }
 
-  bytesUnderWay(from: NodeId, to: NodeId, lane?: Lane): number {
+  bytesUnderWay(from: NodeId, to: NodeId, lane?: PeerLane): number {
     const link = this.#links.get(from, to);
     return lane ? link[lane].bytes : link.exchange.bytes + link.snapshots.bytes;
   }
@@ -233,7 +233,7 @@ class MemoryTransport implements Transport {
     if (this.#station) this.#network.deliver(this.#station, to, message);
   }
 
-  queuedBytes(to: NodeId, lane?: Lane): number {
+  queuedBytes(to: NodeId, lane?: PeerLane): number {
     return this.#network.bytesUnderWay(this.#address, to, lane);
   }
 

@@ -8,7 +8,7 @@ import type {
   Role,
   SnapshotMeta,
 } from '../raft/types.ts';
-import type { Lane } from './lanes.ts';
+import type { PeerLane } from './lanes.ts';
 
 /**
  * One client write on its way to the leader. `command` is an encoded registry command without the leader's timestamp.
@@ -266,7 +266,7 @@ export interface HistoryRequest {
   readonly revision: number;
 }
 
-export interface HistoryPage {
+export interface HistoryPageMessage {
   readonly type: 'history-page';
   /** The events of the page, in the format of `encodeEvents`. */
   readonly data: Uint8Array;
@@ -298,7 +298,7 @@ export type PeerMessage =
   | MemberReport
   | DifferentHistory
   | HistoryRequest
-  | HistoryPage
+  | HistoryPageMessage
   | OperatorRequest;
 
 /**
@@ -361,7 +361,7 @@ export interface Transport {
    */
   send(to: NodeId, message: PeerMessage, mayWait?: boolean): void;
   /** Bytes queued for a peer on one lane, or on both. */
-  queuedBytes(to: NodeId, lane?: Lane): number;
+  queuedBytes(to: NodeId, lane?: PeerLane): number;
   /**
    * Returns why this member cannot send to `peer`; `null` while it is connected, or the interruption is still short.
    */

@@ -9,13 +9,13 @@ import { LostBar } from './parts/frame/lost-bar.tsx';
 import { ownRegion, pageTitles, TopBar } from './parts/frame/top-bar.tsx';
 import { withoutBidiControls } from './plain-direction.ts';
 import { registryUrl } from './registry-url.ts';
-import { type Route, route, unknownParameters, visits } from './route.ts';
+import { type PageRoute, route, unknownParameters, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
 import './selected-text.ts';
-import type { Page } from './pages/page.ts';
+import type { PageComponent } from './pages/page.ts';
 
 /** The code of each page is loaded when the page is first opened, or by the timer below. */
-const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>> = {
+const pages: Readonly<Record<string, () => Promise<{ readonly default: PageComponent }>>> = {
   '': () => import('./pages/overview/overview-page.tsx'),
   services: () => import('./pages/services/services-page.tsx'),
   // The names with a slash cannot be the first part of a route, so no URL opens these pages directly.
@@ -43,7 +43,7 @@ setTimeout(() => {
 /** A request for the code of a page never fails while the member hangs, so the UI stops waiting after this time. */
 const loadingMs = 3_000;
 
-const NotFound: Page = () => (
+const NotFound: PageComponent = () => (
   <h1>
     No such page. <a href="#/">Overview</a>
   </h1>
@@ -53,7 +53,7 @@ const NotFound: Page = () => (
  * Replaces a page whose code failed to load. This happens, for example, after an update of the registry, which changes
  * the names of the files.
  */
-const NotLoaded: Page = () =>
+const NotLoaded: PageComponent = () =>
   isLost.value ? (
     <Loading />
   ) : (
@@ -72,12 +72,12 @@ const NotLoaded: Page = () =>
     </>
   );
 
-function usePage(name: string): Page | null {
-  const [loaded, setLoaded] = useState<{ readonly name: string; readonly page: Page } | null>(null);
+function usePage(name: string): PageComponent | null {
+  const [loaded, setLoaded] = useState<{ readonly name: string; readonly page: PageComponent } | null>(null);
   // The effect also runs when the connection changes, so a failed load is repeated when a member responds again.
   useEffect(() => {
     let isWanted = true;
-    const show = (page: Page) => isWanted && setLoaded({ name, page });
+    const show = (page: PageComponent) => isWanted && setLoaded({ name, page });
     const load = Object.hasOwn(pages, name) ? pages[name] : undefined;
     // The timer reports a failure only if the page's own member has stopped responding. Otherwise the load is only
     // slow.
@@ -99,7 +99,7 @@ function usePage(name: string): Page | null {
  * Returns the URL parameters that the page does not use, for a warning. The list of services and the timeline show this
  * warning themselves, beside their filters.
  */
-function ignoredParameters({ page, subject, query }: Route): readonly string[] {
+function ignoredParameters({ page, subject, query }: PageRoute): readonly string[] {
   if (page === '' || page === 'tokens' || page === 'nodes') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
   if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
@@ -125,7 +125,7 @@ function Registry() {
   const { page, subject, query } = route.value;
   // A member that can report only its status would leave other pages empty, so show the cluster page, which says what
   // to do.
-  const Page = usePage(
+  const PageComponent = usePage(
     isStatusOnly.value ? 'cluster' : subject !== null && `${page}/one` in pages ? `${page}/one` : page,
   );
   const main = useRef<HTMLElement>(null);
@@ -159,7 +159,7 @@ function Registry() {
       <LostBar />
       <main tabIndex={-1} ref={main}>
         {ignored.length > 0 && <p class="warn">This page cannot filter by {ignored.join(', ')}.</p>}
-        {Page ? <Page key={replacedClusters.value} subject={subject} query={query} /> : <Loading />}
+        {PageComponent ? <PageComponent key={replacedClusters.value} subject={subject} query={query} /> : <Loading />}
       </main>
     </div>
   );

@@ -3,7 +3,7 @@ import { batch, signal } from '@preact/signals';
 /**
  * The parsed part of the URL after `#/`, such as `services/billing?instance=1`. Everything that the UI shows has a URL.
  */
-export interface Route {
+export interface PageRoute {
   /** The name of the page, which is empty for the overview. */
   readonly page: string;
   /** The path segment after the page, such as the name of a service or a revision. */
@@ -15,7 +15,7 @@ export interface Route {
   readonly repeated: readonly string[];
 }
 
-function parseRoute(hash: string): Route {
+function parseRoute(hash: string): PageRoute {
   const [path = '', ...rest] = hash.replace(/^#?\/?/, '').split('?');
   const [page = '', subject] = path.split('/', 2);
   // Empty values are dropped, because a link from a template, such as a dashboard's, has them for filters that are not
@@ -68,7 +68,7 @@ export function linkTo(
  * Returns the parameters that a page does not know, so that it can warn. People copy API filters into the URL, and must
  * not mistake the unfiltered list for the result.
  */
-export function unknownParameters(query: Route['query'], known: readonly string[]): readonly string[] {
+export function unknownParameters(query: PageRoute['query'], known: readonly string[]): readonly string[] {
   return Object.keys(query).filter((key) => query[key] && !known.includes(key));
 }
 

@@ -15,7 +15,7 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
-import type { Finding } from './verdict/calls.ts';
+import type { CallFinding } from './verdict/calls.ts';
 import { rosterIn } from './verdict/shortage.ts';
 
 const maxNotes = 10;
@@ -43,7 +43,7 @@ export class Mentions {
   #lost = 0;
 
   /** @param findings what callers have reported about the service, and what it has reported itself */
-  add(service: string, whole: Verdict, rosters: readonly Roster[], findings: readonly Finding[] = []): void {
+  add(service: string, whole: Verdict, rosters: readonly Roster[], findings: readonly CallFinding[] = []): void {
     for (const verdict of verdictsOf(whole)) {
       const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
       const isMissed = vanished || (needs_attention && serving === 0);

@@ -6,7 +6,7 @@ import { type FieldName, fields as instanceFields } from '../model/stored/fields
  * Encodes and decodes messages as plain objects in the registry's own form: a Timestamp is a string (RFC 3339), a Duration a
  * number of seconds, a Struct a JSON object, `INSTANCE_STATUS_UP` is `up`, and a field that is not set is absent.
  */
-export interface MessageCodec<T> {
+export interface PlainCodec<T> {
   serialize(message: T): Buffer;
   /** Appends the fields of the message to a larger message that is being written. */
   write(message: T, writer: protobuf.Writer): protobuf.Writer;
@@ -14,7 +14,7 @@ export interface MessageCodec<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
-export function codecOf<T>(type: protobuf.Type): MessageCodec<T> {
+export function codecOf<T>(type: protobuf.Type): PlainCodec<T> {
   const { toMessage, toPlain } = converterOf(type);
   return {
     serialize: (message) => type.encode(toMessage(message) as Record<string, unknown>).finish() as Buffer,

@@ -1,5 +1,5 @@
 import type { MethodDefinition, ServiceDefinition } from '@grpc/grpc-js';
-import { codecOf, type MessageCodec } from './plain-messages.ts';
+import { codecOf, type PlainCodec } from './plain-messages.ts';
 import { schema } from './schema.ts';
 
 schema.resolveAll();
@@ -37,6 +37,6 @@ export function methodOf<Request, Response>(service: string, name: string): Meth
 }
 
 /** Returns the codec of a message type. The type argument is not checked against the schema. */
-export function messageOf<T>(fullName: string): MessageCodec<T> {
+export function messageOf<T>(fullName: string): PlainCodec<T> {
   return codecOf(schema.lookupType(fullName));
 }

@@ -18,14 +18,14 @@ export interface FilterMessage extends Omit<InstanceFilter, 'name' | 'interface'
   readonly interface_type?: string | undefined;
 }
 
-export interface ReadRequest {
+export interface WireReadRequest {
   readonly consistency?: string | undefined;
   readonly after_revision?: number | undefined;
   /** The longest time that a long poll waits, in seconds. */
   readonly wait?: number | undefined;
 }
 
-export interface QueryRequest extends ReadRequest {
+export interface QueryRequest extends WireReadRequest {
   readonly filter?: FilterMessage | undefined;
 }
 
@@ -123,7 +123,7 @@ export function toQueryRequest(filter: InstanceFilter, options: ReadOptions): Qu
 }
 
 /** Builds the fields that all read requests share: the consistency and the settings of a long poll. */
-export function toReadRequest({ consistency, longPoll }: ReadOptions): ReadRequest {
+export function toReadRequest({ consistency, longPoll }: ReadOptions): WireReadRequest {
   return { consistency, after_revision: longPoll?.after, wait: longPoll && longPoll.waitMs / 1_000 };
 }
 

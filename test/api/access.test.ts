@@ -8,7 +8,7 @@ import type { Caller } from '../../src/api/access/credentials.ts';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { type Operation, operations } from '../../src/api/operations.ts';
-import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
+import type { ApiEndpoint } from '../../src/api/rest/contract/endpoint.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
 import { destroySession } from '../http2/destroy-session.ts';
 import { endpoints as allEndpoints, methods as allMethods, messageFor, pathOf } from './all-operations.ts';
@@ -123,7 +123,7 @@ describe.each(Object.entries(restServers))('the tokens that are accepted by %s',
   });
 
   /** Each request gets its own connection, because one that Fastify has served never returns to the fast path. */
-  async function outcomeOf({ method, body }: Endpoint, path: string, headers: Readonly<Record<string, string>>) {
+  async function outcomeOf({ method, body }: ApiEndpoint, path: string, headers: Readonly<Record<string, string>>) {
     const text = body?.required ? JSON.stringify(body.example) : undefined;
     const agent = new Agent({ keepAlive: true });
     const type = text ? { 'content-type': 'application/json' } : {};

@@ -7,7 +7,7 @@ import { reflectionServices } from '../../src/api/grpc/reflection.ts';
 import { ownServices } from '../../src/api/grpc/server.ts';
 import type { Operation } from '../../src/api/operations.ts';
 import { Pipeline } from '../../src/api/pipeline.ts';
-import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
+import type { ApiEndpoint } from '../../src/api/rest/contract/endpoint.ts';
 import * as lockEndpoints from '../../src/api/rest/contract/lock-operations.ts';
 import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
 import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
@@ -18,7 +18,7 @@ import { serviceOf } from '../../src/wire/protocol.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { FakeRegistry } from './fake-registry.ts';
 
-export const endpoints: readonly Endpoint[] = Object.values({
+export const endpoints: readonly ApiEndpoint[] = Object.values({
   ...writeEndpoints,
   ...readEndpoints,
   ...otherEndpoints,
@@ -51,7 +51,7 @@ interface Target {
 export const claimId = 'the-id-of-a-claim';
 
 /** The path has no prefix. */
-export function pathOf({ id, path }: Endpoint, target: Target): string {
+export function pathOf({ id, path }: ApiEndpoint, target: Target): string {
   return (
     path
       .replace('{name}', target.name)

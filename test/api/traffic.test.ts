@@ -13,7 +13,7 @@ import {
   trafficInterfaces,
 } from '../../src/model/traffic.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
-import { type Copy, copyOf } from '../../src/sync/regions/copies.ts';
+import { copyOf, type RegionCopy } from '../../src/sync/regions/copies.ts';
 import { runPython } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
 import { useVirtualTime } from '../virtual-time.ts';
@@ -294,7 +294,7 @@ describe('in a record and in its copy', () => {
   let leaseId: number | undefined;
 
   async function copy(puts: readonly (readonly [record: InstanceRecord, name: string, id: string])[]): Promise<void> {
-    const put = puts.map(([record, name, id]) => (copyOf(record, { name, id }) as Copy).instance);
+    const put = puts.map(([record, name, id]) => (copyOf(record, { name, id }) as RegionCopy).instance);
     const { refused } = await running.member.sources.change({ name: 'us', lease_id: leaseId, put, in_sync: true });
     expect(refused).toEqual([]);
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { Balancer } from '../../src/client/by-name/balancer.ts';
-import { Call } from '../../src/client/by-name/call.ts';
+import { BalancedCall } from '../../src/client/by-name/call.ts';
 import { CircuitBreaker } from '../../src/client/by-name/circuit-breaker.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
@@ -42,7 +42,7 @@ class Scene {
   #records: InstanceRecord[];
   readonly #balancer: Balancer;
   readonly #behaviours: Record<string, Behaviour> = {};
-  readonly #hanging: Call[] = [];
+  readonly #hanging: BalancedCall[] = [];
   readonly #marks: Record<string, string> = {};
   #calls = 0;
 
@@ -60,9 +60,9 @@ class Scene {
     return [...this.#balancer.targets].flatMap(([id, { breaker }]) => (breaker.isTripped ? id : []));
   }
 
-  begin({ method = 'GET', key = false, stream, session }: Step, resource = '/'): Call {
+  begin({ method = 'GET', key = false, stream, session }: Step, resource = '/'): BalancedCall {
     this.#balancer.update(this.#records);
-    return new Call(this.#balancer, {
+    return new BalancedCall(this.#balancer, {
       method,
       resource,
       hasIdempotencyKey: key,
@@ -95,7 +95,7 @@ class Scene {
     }
   }
 
-  #attempt(call: Call, session?: string, path = '/') {
+  #attempt(call: BalancedCall, session?: string, path = '/') {
     const id = new URL(call.url('/', '')).host;
     this.attempts.push(id);
     const behaviour = path === '/bad' ? 500 : (this.#behaviours[id] ?? 200);

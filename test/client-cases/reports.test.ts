@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Balancer, type Target } from '../../src/client/by-name/balancer.ts';
-import { Call } from '../../src/client/by-name/call.ts';
+import { BalancedCall } from '../../src/client/by-name/call.ts';
 import type { Outcome } from '../../src/client/by-name/outcomes.ts';
 import { Reporter } from '../../src/client/by-name/reporter.ts';
 import type { CallReport } from '../../src/model/causes/call-reports.ts';
@@ -88,7 +88,7 @@ class Scene {
     for (const [key, fields] of Object.entries(change)) this.list(key, fields);
     for (const [session, count, outcome] of attempts) {
       const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', isBodyUsed: () => true, session };
-      for (let each = 0; each < count; each++) new Call(this.list(session), facts).repeatsAfter(outcome);
+      for (let each = 0; each < count; each++) new BalancedCall(this.list(session), facts).repeatsAfter(outcome);
     }
     if (timers !== undefined) expect(this.timers).toHaveLength(timers);
     this.nowMs += wait_ms;

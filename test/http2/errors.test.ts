@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { errorCode } from '../../src/http2/errors.ts';
 import { clientPreface, frameFlag, frameType } from '../../src/http2/frames.ts';
-import type { Field } from '../../src/http2/hpack/tables.ts';
+import type { FieldLine } from '../../src/http2/hpack/tables.ts';
 import { settingId } from '../../src/http2/settings.ts';
 import { block, frame, numbers, opening, post, request, settings } from './frames.ts';
 import { errorsIn, Peer } from './peer.ts';
@@ -10,7 +10,7 @@ const { endHeaders, endStream, padded, ack, priority } = frameFlag;
 const { data, headers, rstStream, continuation, ping, goAway, windowUpdate, pushPromise } = frameType;
 const { protocolError, frameSizeError, flowControlError, streamClosed, compressionError } = errorCode;
 const field = (name: string, value: string) => ({ name, value });
-const requestOf = (...fields: readonly Field[]) => frame(headers, endHeaders | endStream, 1, block(...fields));
+const requestOf = (...fields: readonly FieldLine[]) => frame(headers, endHeaders | endStream, 1, block(...fields));
 
 type Case = readonly [section: string, title: string, code: number, ...frames: Buffer[]];
 

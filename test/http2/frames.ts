@@ -1,6 +1,6 @@
 import { clientPreface, defaultFrameBytes, frameFlag, frameHeaderBytes, frameType } from '../../src/http2/frames.ts';
 import { HpackEncoder } from '../../src/http2/hpack/encoder.ts';
-import type { Field } from '../../src/http2/hpack/tables.ts';
+import type { FieldLine } from '../../src/http2/hpack/tables.ts';
 import { Output } from '../../src/http2/output.ts';
 
 export interface SentFrame {
@@ -33,20 +33,20 @@ export function settings(...entries: readonly (readonly [id: number, value: numb
 export const opening = Buffer.concat([clientPreface, frame(frameType.settings, 0, 0)]);
 
 /** A field block that refers to no earlier one. */
-export function block(...fields: readonly Field[]): Buffer {
+export function block(...fields: readonly FieldLine[]): Buffer {
   const out = new Output();
   new HpackEncoder(new Set()).encode(fields, out);
   return out.take();
 }
 
-export const post: readonly Field[] = [
+export const post: readonly FieldLine[] = [
   { name: ':method', value: 'POST' },
   { name: ':scheme', value: 'http' },
   { name: ':path', value: '/a' },
 ];
 
 /** HEADERS of a whole request, or of its beginning. Long fields follow in CONTINUATION. */
-export function request(streamId: number, isEnd = true, ...fields: readonly Field[]): Buffer {
+export function request(streamId: number, isEnd = true, ...fields: readonly FieldLine[]): Buffer {
   const bytes = block(...post, ...fields);
   const frames: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += defaultFrameBytes) {

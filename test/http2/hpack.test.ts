@@ -3,13 +3,13 @@ import { ConnectionError, errorCode } from '../../src/http2/errors.ts';
 import { HpackDecoder } from '../../src/http2/hpack/decoder.ts';
 import { HpackEncoder } from '../../src/http2/hpack/encoder.ts';
 import { huffmanDecode, huffmanLength, huffmanWrite } from '../../src/http2/hpack/huffman.ts';
-import type { Field } from '../../src/http2/hpack/tables.ts';
+import type { FieldLine } from '../../src/http2/hpack/tables.ts';
 import { Output } from '../../src/http2/output.ts';
 import { isKept } from '../garbage.ts';
 
 const bytesOf = (hex: string) => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');
 
-function fieldsOf(text: string): Field[] {
+function fieldsOf(text: string): FieldLine[] {
   return text
     .trim()
     .split('\n')
@@ -19,7 +19,7 @@ function fieldsOf(text: string): Field[] {
     });
 }
 
-function encoded(encoder: HpackEncoder, fields: readonly Field[]): Buffer {
+function encoded(encoder: HpackEncoder, fields: readonly FieldLine[]): Buffer {
   const out = new Output();
   encoder.encode(fields, out);
   return out.take();

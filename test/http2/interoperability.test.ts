@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import http2, { type ClientHttp2Session } from 'node:http2';
 import { beforeEach, expect, test } from 'vitest';
-import type { Field } from '../../src/http2/hpack/tables.ts';
+import type { FieldLine } from '../../src/http2/hpack/tables.ts';
 import { seededRandom } from '../raft/harness/random.ts';
 import { destroySession } from './destroy-session.ts';
 import { responseHead } from './peer.ts';
@@ -33,7 +33,7 @@ beforeEach(async () => {
   };
 });
 
-async function echo(fields: readonly Field[], content: Buffer) {
+async function echo(fields: readonly FieldLine[], content: Buffer) {
   const stream = session.request({
     ':method': 'POST',
     ...Object.fromEntries(fields.map(({ name, value }) => [name, value])),

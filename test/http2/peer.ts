@@ -1,11 +1,11 @@
 import { type ConnectionOptions, ServerConnection } from '../../src/http2/connection.ts';
 import { frameType } from '../../src/http2/frames.ts';
-import type { Field } from '../../src/http2/hpack/tables.ts';
+import type { FieldLine } from '../../src/http2/hpack/tables.ts';
 import type { RequestHead } from '../../src/http2/request-head.ts';
 import type { Stream, StreamListener } from '../../src/http2/stream.ts';
 import { framesOf, opening, type SentFrame } from './frames.ts';
 
-export const responseHead: readonly Field[] = [{ name: ':status', value: '200' }];
+export const responseHead: readonly FieldLine[] = [{ name: ':status', value: '200' }];
 
 export const testOptions: ConnectionOptions = {
   maxConcurrentStreams: 100,

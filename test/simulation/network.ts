@@ -1,6 +1,6 @@
 import type { NodeId } from '../../src/raft/types.ts';
 import { Directions } from '../../src/transport/directions.ts';
-import type { Lane } from '../../src/transport/lanes.ts';
+import type { PeerLane } from '../../src/transport/lanes.ts';
 import { laneOf } from '../../src/transport/limits.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import type {
@@ -31,7 +31,7 @@ export interface LinkCondition {
 interface Link extends LinkCondition {
   lastArrivalMs: number;
   /** When all that was sent has left the queue of each lane. */
-  readonly busyUntilMs: Record<Lane, number>;
+  readonly busyUntilMs: Record<PeerLane, number>;
   /** Refused appends in the current second. */
   readonly refusals: { second: number; count: number; appends: number };
 }
@@ -285,7 +285,7 @@ class ProcessTransport implements Transport {
     this.#inner.send(to, message);
   }
 
-  queuedBytes(to: NodeId, lane?: Lane): number {
+  queuedBytes(to: NodeId, lane?: PeerLane): number {
     return this.#inner.queuedBytes(to, lane);
   }
 

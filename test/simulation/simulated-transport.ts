@@ -1,4 +1,4 @@
-import type { Member, Transport } from '../../src/client/calls/member.ts';
+import type { ClientTransport, RemoteMember } from '../../src/client/calls/member.ts';
 import type { Member as RunningMember } from '../../src/member/member.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import type { WatchEvent } from '../../src/model/records.ts';
@@ -14,7 +14,7 @@ type Call = <T>(options: CallOptions | undefined, operation: (member: RunningMem
 const keyOf = ({ idempotencyKey }: CallOptions = {}) => ({ idempotencyKey });
 
 /** Returns a member as the client core sees it. `call` carries each request to the running member, and its response back. */
-export function memberOver(call: Call, watch: Member['watch'], client = ''): Member {
+export function memberOver(call: Call, watch: RemoteMember['watch'], client = ''): RemoteMember {
   return {
     register: (input, options) => call(options, ({ registry }) => registry.register(input, keyOf(options))),
     heartbeat: (target, options) => call(options, ({ registry }) => registry.heartbeat(target)),
@@ -61,7 +61,7 @@ export function memberOver(call: Call, watch: Member['watch'], client = ''): Mem
 }
 
 /** Connects the client core with simulated members. An address is the name of a machine. */
-export class SimulatedTransport implements Transport {
+export class SimulatedTransport implements ClientTransport {
   readonly #world: SimulatedWorld;
   readonly #machineOf: (id: string) => Machine;
 
@@ -70,7 +70,7 @@ export class SimulatedTransport implements Transport {
     this.#machineOf = machineOf;
   }
 
-  connect(address: string): Member {
+  connect(address: string): RemoteMember {
     return memberOver(
       (options, operation) => this.#call(address, options, operation),
       (query, options) => this.#watch(address, query, options),

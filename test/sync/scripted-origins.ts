@@ -1,10 +1,10 @@
 /** Each origin of the product, with a scripted system behind it. All instances belong to the service `web`. */
 
 import { sleep } from '../../src/client/calls/facilities.ts';
-import type { RestRequest } from '../../src/client/rest/requests.ts';
+import type { OutgoingRequest } from '../../src/client/rest/requests.ts';
 import { ConsulApi, type ConsulResponse, type SendOptions } from '../../src/sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../src/sync/consul/consul-follower.ts';
-import { KubernetesError, type ObjectEvent, type Selection } from '../../src/sync/kubernetes/kubernetes-api.ts';
+import { KubernetesError, type ObjectEvent, type ResourceSelection } from '../../src/sync/kubernetes/kubernetes-api.ts';
 import { kubernetesOrigin } from '../../src/sync/kubernetes/kubernetes-origin.ts';
 import { type KubernetesObject, labels, type Resource } from '../../src/sync/kubernetes/objects.ts';
 import type { Origin } from '../../src/sync/origin.ts';
@@ -76,7 +76,7 @@ class ScriptedConsul extends ConsulApi implements ScriptedSystem {
     this.#changed.notify();
   }
 
-  override async send({ path, query }: RestRequest, { signal }: SendOptions = {}): Promise<ConsulResponse> {
+  override async send({ path, query }: OutgoingRequest, { signal }: SendOptions = {}): Promise<ConsulResponse> {
     if (query?.get('index') === String(this.#index)) await this.#changed.next(signal);
     if (this.#condition === 'down') throw new OriginError('down', 'unavailable');
     if (this.#condition === 'refusing') return { status: 403, text: 'ACL not found' };
@@ -137,13 +137,13 @@ class ScriptedKubernetes implements ScriptedSystem {
     this.#changed.notify();
   }
 
-  async list<Item>({ resource }: Selection) {
+  async list<Item>({ resource }: ResourceSelection) {
     this.#check(resource);
     return { items: [...this.#objects[resource].values()] as Item[], version: String(this.#events.length) };
   }
 
   async watch<Item>(
-    { resource }: Selection,
+    { resource }: ResourceSelection,
     version: string,
     listener: { onOpen(): void; onEvent(event: ObjectEvent<Item>): void },
     signal: AbortSignal,

@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { sleep, systemFacilities } from '../../src/client/calls/facilities.ts';
 import { Feed } from '../../src/ui/live/feed.ts';
-import type { Connection, Request, Update, View } from '../../src/ui/live/view.ts';
+import type { FeedConnection, Request, Update, View } from '../../src/ui/live/view.ts';
 import { refusal, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
 import { HandClock } from '../member/hand-clock.ts';
 
@@ -78,13 +78,13 @@ function openPage(feed: Feed) {
   };
 }
 
-async function waitForConnection(page: ReturnType<typeof openPage>, meets: (connection: Connection) => boolean) {
+async function waitForConnection(page: ReturnType<typeof openPage>, meets: (connection: FeedConnection) => boolean) {
   const look = () => {
     const connection = page.connection();
     return connection !== undefined && meets(connection);
   };
   await clock.until(look, 'a connection in another state', 30_000);
-  return page.connection() as Connection;
+  return page.connection() as FeedConnection;
 }
 
 it('reports how old something is that cannot be read, although the members respond', async () => {
@@ -216,7 +216,8 @@ it('uses the clock of the leader, and keeps the time while there is none', async
   const feed = await startFeed(() => 'hang', cluster);
   const page = openPage(feed);
   page.show(overview);
-  const isAbout = (aheadMs: number) => (connection: Connection) => Math.abs(connection.clockAheadMs - aheadMs) < 5_000;
+  const isAbout = (aheadMs: number) => (connection: FeedConnection) =>
+    Math.abs(connection.clockAheadMs - aheadMs) < 5_000;
   await waitForConnection(page, isAbout(-600_000));
   Object.assign(cluster, { leader: null, aheadMs: 0 });
   await waitForConnection(page, ({ ledAtMs, heardAtMs }) => ledAtMs < heardAtMs);

@@ -10,7 +10,7 @@ import { MemberPool } from '../../../src/agent/forward/member-pool.ts';
 import { ownLink } from '../../../src/agent/forward/own-link.ts';
 import type { MemberLink } from '../../../src/agent/member-link.ts';
 import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
-import { Problems } from '../../../src/agent/services/problems.ts';
+import { HostProblems } from '../../../src/agent/services/problems.ts';
 import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/registrar.ts';
 import { version } from '../../../src/base/runtime/version.ts';
 import { systemFacilities as facilities } from '../../../src/client/calls/facilities.ts';
@@ -65,7 +65,7 @@ export class SimulatedAgent {
       );
       return response;
     };
-    this.#registrar = new Registrar(new MemberCalls({ call }, facilities), facilities, new Problems(log), {
+    this.#registrar = new Registrar(new MemberCalls({ call }, facilities), facilities, new HostProblems(log), {
       node: () => node,
       instanceOf: (key) => this.#instances.get(key) ?? null,
       hasAddress: () => true,

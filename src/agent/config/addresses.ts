@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { isLocalBridge, stableAddress } from '../../base/own-address.ts';
 import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import { evaluateTemplates, TemplateError } from './address-templates.ts';
-import type { AgentConfig, Place, Remark } from './agent-config.ts';
+import type { AgentConfig, ConfigLocation, Remark } from './agent-config.ts';
 import { errorAt } from './config-file.ts';
 import type { AddressRule, Machine } from './machine.ts';
 import type { ReadSetting } from './setting-table.ts';
@@ -100,7 +100,7 @@ function ipAddresses(settings: Settings, name: ReadSetting, machine: Machine): r
   );
 }
 
-function withoutTemplates(text: string, name: string, place: Place, machine: Machine): string {
+function withoutTemplates(text: string, name: string, place: ConfigLocation, machine: Machine): string {
   try {
     return evaluateTemplates(text, machine);
   } catch (error) {

@@ -4,13 +4,13 @@ import { printable } from '../../base/text/printable.ts';
 import { placeIn } from '../../base/text/saved-text.ts';
 import { isObject, type Mistake, plain, refuseWrongBlocks, type Written } from '../../consul/file-definitions.ts';
 import { type HclDocument, hclLimits, parseHcl } from '../../consul/hcl/parser.ts';
-import { ConfigError, type Place, type Remark } from './agent-config.ts';
+import { ConfigError, type ConfigLocation, type Remark } from './agent-config.ts';
 
 /** One parsed file, which knows the line of each of its objects and keys. */
 export interface ConfigFile {
   readonly root: Written;
   /** Returns the place of the key in any spelling, or else the place of the object. */
-  placeOf(object: Written, key?: string): Place;
+  placeOf(object: Written, key?: string): ConfigLocation;
   readonly mistake: Mistake;
   readonly warnings: readonly Remark[];
 }
@@ -29,7 +29,7 @@ export function parseConfigFile(file: string, text: string): ConfigFile {
   const hcl = file.endsWith('.json') || /^\s*\{/.test(text) ? null : inFile(file, () => parseHcl(text));
   const { root, blocks, keys, repeated = [] }: Parsed = hcl ?? inFile(file, () => parseJson(text));
   const lineAt = linesOf(text);
-  const placeOf = (object: Written, key?: string): Place => {
+  const placeOf = (object: Written, key?: string): ConfigLocation => {
     const own = keys.get(object) ?? new Map<string, number>();
     const ofKey =
       key === undefined ? undefined : (own.get(key) ?? [...own].find(([each]) => plain(each) === plain(key))?.[1]);
@@ -45,11 +45,11 @@ export function parseConfigFile(file: string, text: string): ConfigFile {
   return { root, placeOf, mistake, warnings };
 }
 
-export function placeText({ file, line }: Place): string {
+export function placeText({ file, line }: ConfigLocation): string {
   return `${file}, line ${line}`;
 }
 
-export function errorAt(place: Place, text: string): ConfigError {
+export function errorAt(place: ConfigLocation, text: string): ConfigError {
   return new ConfigError(printable(`${placeText(place)}: ${text}`));
 }
 

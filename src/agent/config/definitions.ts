@@ -19,7 +19,7 @@ import { standaloneCheckFields } from '../../consul/known-fields.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { maxHostedChecks } from '../../model/nodes/hosted.ts';
-import type { ConfiguredCheck, ConfiguredService, Place, Remark } from './agent-config.ts';
+import type { ConfigLocation, ConfiguredCheck, ConfiguredService, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt, placeText } from './config-file.ts';
 import { isOff } from './settings.ts';
 
@@ -155,7 +155,12 @@ export class Definitions {
   }
 
   /** A later file replaces a definition of an earlier file, as in Consul. An id that one file repeats is an error. */
-  #noteReplacement(kind: string, id: string, earlier: Place | undefined, { file, line }: Place): void {
+  #noteReplacement(
+    kind: string,
+    id: string,
+    earlier: ConfigLocation | undefined,
+    { file, line }: ConfigLocation,
+  ): void {
     if (!earlier) return;
     if (earlier.file === file) {
       throw errorAt(
@@ -188,7 +193,7 @@ export class Definitions {
   }
 
   #refuseSharedCheckIds(): void {
-    const seen = new Map<string, Place>();
+    const seen = new Map<string, ConfigLocation>();
     for (const check of [...[...this.#checksOf.values()].flat(), ...this.#separateChecks.values()]) {
       const earlier = seen.get(check.id);
       if (earlier)

@@ -1,5 +1,5 @@
 import { secondsOf } from '../../consul/go-duration.ts';
-import type { DnsConfig, Place, Remark } from './agent-config.ts';
+import type { ConfigLocation, DnsConfig, Remark } from './agent-config.ts';
 import { errorAt } from './config-file.ts';
 import type { Settings } from './settings.ts';
 
@@ -34,7 +34,7 @@ export function dnsConfigOf(settings: Settings, warnings: Remark[]): DnsConfig {
   };
 }
 
-function ttlOf(name: string, text: string, place: Place): number {
+function ttlOf(name: string, text: string, place: ConfigLocation): number {
   const seconds = secondsOf(text);
   if (seconds === null) throw errorAt(place, `${name} must be a duration such as "10s".`);
   return Math.min(Math.floor(seconds), maxTtlSeconds);

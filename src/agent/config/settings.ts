@@ -1,6 +1,6 @@
 import { nearestName } from '../../base/text/nearest-name.ts';
 import { isObject, type Written } from '../../consul/file-definitions.ts';
-import type { ConfigError, Place, Remark } from './agent-config.ts';
+import type { ConfigError, ConfigLocation, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt } from './config-file.ts';
 import {
   notNeededSettings,
@@ -12,7 +12,7 @@ import {
 
 interface Setting {
   readonly value: unknown;
-  readonly place: Place;
+  readonly place: ConfigLocation;
 }
 
 /**
@@ -55,7 +55,7 @@ export class Settings {
   }
 
   /** Returns the strings of all files, each with its place. */
-  texts(name: ReadSetting): readonly (readonly [string, Place])[] {
+  texts(name: ReadSetting): readonly (readonly [string, ConfigLocation])[] {
     const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every(isText);
     const lists = this.#all(name, 'a list of strings, such as ["a", "b"]', isTexts);
     return (this.#values.get(name) ?? []).flatMap(({ place }, at) =>
@@ -64,7 +64,7 @@ export class Settings {
   }
 
   /** Returns the entries of the blocks of all files, each with its place. */
-  textMap(name: ReadSetting): readonly (readonly [key: string, value: string, Place])[] {
+  textMap(name: ReadSetting): readonly (readonly [key: string, value: string, ConfigLocation])[] {
     return (this.#values.get(name) ?? []).flatMap(({ value, place }) =>
       blocksIn(name, { value, place }).flatMap((block) =>
         Object.entries(block).map(([key, each]) => {
@@ -76,7 +76,7 @@ export class Settings {
   }
 
   /** Returns the place of the value that counts. The setting must be present. */
-  placeOf(name: ReadSetting): Place {
+  placeOf(name: ReadSetting): ConfigLocation {
     const place = this.#values.get(name)?.at(-1)?.place;
     if (!place) throw new Error(`${name} is not set`);
     return place;

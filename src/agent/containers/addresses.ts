@@ -9,7 +9,7 @@ import { type Label, wrongLabel } from './wishes.ts';
 
 export type Networked = Pick<InspectedContainer, 'Config' | 'HostConfig' | 'NetworkSettings'>;
 
-export interface Place {
+export interface ContainerAddress {
   /** It is `null` if other machines cannot reach the port. The empty host stands for the address of the node. */
   readonly endpoint: Endpoint | null;
   /** The rule that has decided, in words. */
@@ -71,7 +71,7 @@ export function offeredPorts(container: Networked): number[] {
 }
 
 /** @param port the port inside the container, or 0 for a service without a port */
-export function placeOfPort(container: Networked, port: number, nodeAddress: string): Place {
+export function placeOfPort(container: Networked, port: number, nodeAddress: string): ContainerAddress {
   const own = ownPlaceOf(container, port, nodeAddress);
   const label = labelOf(container, 'address');
   const host = label && hostIn(label);
@@ -86,7 +86,7 @@ export function placeOfPort(container: Networked, port: number, nodeAddress: str
 }
 
 /** Returns a sentence on how a port without an address gets one. */
-export function addressAdviceOf(container: Networked, port: number, { lacksIpVersion }: Place): string {
+export function addressAdviceOf(container: Networked, port: number, { lacksIpVersion }: ContainerAddress): string {
   if (lacksIpVersion) return 'Publish it for IPv4 too, or set manifest.address to an IPv6 address.';
   const inside = offeredPorts(container).find(
     (each) => each !== port && bindingsOf(container, each).some((bound) => bound.port === port),
@@ -150,7 +150,7 @@ function directEndpointOf(container: Networked, port: number): Endpoint | null {
   return host ? { host, port } : null;
 }
 
-function ownPlaceOf(container: Networked, port: number, nodeAddress: string): Place {
+function ownPlaceOf(container: Networked, port: number, nodeAddress: string): ContainerAddress {
   const network = labelOf(container, 'network');
   if (network && !(network.value === 'host' && hasHostNetwork(container))) {
     return { endpoint: { host: addressOn(container, network), port }, rule: `in the network ${network.value}` };

@@ -9,9 +9,9 @@ import { registratorServices } from './registrator.ts';
 import { flagIn, itemsIn } from './wishes.ts';
 
 /** Returns the registered names of a service of Compose. @param key has the form `PROJECT/SERVICE` */
-export type NamesOf = (key: string) => readonly string[] | undefined;
+export type NameLookup = (key: string) => readonly string[] | undefined;
 
-/** The results of `NamesOf` for some keys. */
+/** The results of `NameLookup` for some keys. */
 export type SavedNames = Readonly<Record<string, readonly string[]>>;
 
 const maxRememberedServices = 10_000;
@@ -65,7 +65,7 @@ function neededKeys(container: Networked): string[] {
   return keys.sort();
 }
 
-export function composeDependencies(container: Networked, namesOf: NamesOf): string[] {
+export function composeDependencies(container: Networked, namesOf: NameLookup): string[] {
   return [...new Set(neededKeys(container).flatMap((key) => namesOf(key) ?? []))].sort();
 }
 
@@ -82,7 +82,7 @@ export class ComposeNames {
     this.#readsVariables = readsVariables;
   }
 
-  readonly namesOf: NamesOf = (key) => this.#names.get(key);
+  readonly namesOf: NameLookup = (key) => this.#names.get(key);
 
   neededBy(container: Networked): SavedNames {
     const entries = neededKeys(container).map((key) => [key, this.namesOf(key) ?? []] as const);

@@ -6,12 +6,12 @@ import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { endpointText } from '../../model/endpoints.ts';
 import { containerStarting, engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
 import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
-import type { Probe, Result } from '../services/check-runner.ts';
+import type { CheckOutcome, Probe } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
 import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
 import { comesFrom, containerOrigin } from '../services/origins.ts';
-import type { Log } from '../services/problems.ts';
+import type { HostLog } from '../services/problems.ts';
 import type { PublishedPort } from './addresses.ts';
 import { ComposeNames, type SavedNames, withInheritedDependencies } from './compose.ts';
 import type { InspectedContainer, ListedContainer } from './engine.ts';
@@ -30,7 +30,7 @@ const maxRememberedWarnings = 10_000;
 /** The key of the engine's own problem. The other keys are the ids of containers. */
 const engineKey = '';
 
-const unreachable: Result = {
+const unreachable: CheckOutcome = {
   status: 'critical',
   output: 'The engine is silent, and the port of the container is closed',
 };
@@ -45,7 +45,7 @@ export type ContainerHost = Pick<
 /** Puts the services of containers into the inventory of the host, and reports the containers that cannot have theirs. */
 export class ContainerServices {
   readonly #host: ContainerHost;
-  readonly #log: Log;
+  readonly #log: HostLog;
   readonly #readsVariables: boolean;
   readonly #names: ComposeNames;
   readonly #problems = new Map<string, RefusedService>();
@@ -61,7 +61,7 @@ export class ContainerServices {
   /** An agent without saved containers may have lost its data, so the containers of its first list may be in use. */
   #presumesTraffic = false;
 
-  constructor(host: ContainerHost, log: Log, readsVariables: boolean, watchParts?: WatchParts) {
+  constructor(host: ContainerHost, log: HostLog, readsVariables: boolean, watchParts?: WatchParts) {
     this.#watchParts = watchParts;
     this.#host = host;
     this.#log = log;
@@ -284,10 +284,10 @@ export class ContainerServices {
     return this.#host.inventory.record.services.filter(({ container }) => container === id);
   }
 
-  #report({ id }: OwnedService, result: Result): void {
+  #report({ id }: OwnedService, result: CheckOutcome): void {
     const check = this.#host.inventory.checksFor(id).find(isEngineCheck);
     // The words before the colon name the state. The output of a health check after it may differ each time.
-    const stateIn = ({ output }: Result) => output.split(':')[0];
+    const stateIn = ({ output }: CheckOutcome) => output.split(':')[0];
     if (check && stateIn(this.#host.resultOf(check)) !== stateIn(result)) this.#host.setResult(check, result);
   }
 
@@ -319,7 +319,7 @@ export class ContainerServices {
   }
 }
 
-function combinedResult(state: InspectedContainer['State'], ofPort: Result | undefined): Result {
+function combinedResult(state: InspectedContainer['State'], ofPort: CheckOutcome | undefined): CheckOutcome {
   return ofPort?.status === 'critical' ? ofPort : resultOf(state);
 }
 

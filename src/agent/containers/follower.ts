@@ -47,7 +47,7 @@ function summaryOf({ State, Status = '', Names }: ListedContainer): string {
   return `${State} ${Status.replace(/\d+ (minutes|hours|days)/, '')} ${Names}`;
 }
 
-export class Follower {
+export class EngineFollower {
   readonly #engine: Engine;
   readonly #host: ContainerHost;
   readonly #readsVariables: boolean;

@@ -7,9 +7,9 @@ import type { Body } from '../config/agent-config.ts';
 import { readService } from '../services/definitions.ts';
 import {
   addressAdviceOf,
+  type ContainerAddress,
   guessedPortOf,
   offeredPorts,
-  type Place,
   type PublishedPort,
   placeOfPort,
   probeTargetOf,
@@ -17,7 +17,7 @@ import {
   publishedTcpPortOf,
   withOneProtocol,
 } from './addresses.ts';
-import { composeDependencies, isOneOff, type NamesOf } from './compose.ts';
+import { composeDependencies, isOneOff, type NameLookup } from './compose.ts';
 import type { InspectedContainer, Labels } from './engine.ts';
 import { labelledPorts, labelOf, labelPrefix, refuseUnknownLabels, withSharedLabels } from './labels.ts';
 import {
@@ -34,7 +34,7 @@ export interface PlanContext {
   readonly nodeAddress: string;
   /** Whether registrator's known variables count as labels. */
   readonly readsVariables?: boolean | undefined;
-  readonly namesOf?: NamesOf | undefined;
+  readonly namesOf?: NameLookup | undefined;
   /** The plan only serves to record an end, so it needs no address and no probe, which a stopped container cannot have. */
   readonly hasEnded?: boolean | undefined;
 }
@@ -132,7 +132,7 @@ function addressOf(
   wish: Wish,
   container: InspectedContainer,
   context: PlanContext,
-): Place & { readonly problem?: string; readonly guess?: PublishedPort } {
+): ContainerAddress & { readonly problem?: string; readonly guess?: PublishedPort } {
   if (context.hasEnded) return { endpoint: null, rule: 'it has ended' };
   const port = wish.ports[0]?.port ?? 0;
   const place = placeOfPort(container, port, context.nodeAddress);

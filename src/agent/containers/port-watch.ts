@@ -1,6 +1,6 @@
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { containerStarting } from '../../model/nodes/engine-check.ts';
-import type { Result } from '../services/check-runner.ts';
+import type { CheckOutcome } from '../services/check-runner.ts';
 import type { PublishedPort } from './addresses.ts';
 import { isListening, type PortAccess } from './listening-test.ts';
 import { containerRunning } from './states.ts';
@@ -26,13 +26,13 @@ export class PortWatch {
   readonly port: PublishedPort;
   /** Identifies the container and its start. */
   readonly run: string;
-  readonly #closed: Result;
+  readonly #closed: CheckOutcome;
   readonly #ending = new AbortController();
-  #result: Result;
+  #result: CheckOutcome;
   #hasDirectRoute = true;
 
   /** @param before the result that this run has had so far, whose effect on traffic lasts until tests contradict it */
-  constructor(port: PublishedPort, run: string, before: Result) {
+  constructor(port: PublishedPort, run: string, before: CheckOutcome) {
     this.port = port;
     this.run = run;
     const output = port.isGuess
@@ -43,12 +43,12 @@ export class PortWatch {
     else this.#result = before.output === this.#closed.output ? this.#closed : containerStarting;
   }
 
-  get result(): Result {
+  get result(): CheckOutcome {
     return this.#result;
   }
 
   /** Runs until `end`, and never rejects. */
-  async follow({ facilities, ports }: WatchParts, onChange: (result: Result) => void): Promise<void> {
+  async follow({ facilities, ports }: WatchParts, onChange: (result: CheckOutcome) => void): Promise<void> {
     const { signal } = this.#ending;
     let isReachable = this.#result === this.#closed;
     let closedAtMs: number | undefined;

@@ -3,7 +3,7 @@
 import { constants } from 'node:os';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { containerHealthy, containerStarting } from '../../model/nodes/engine-check.ts';
-import type { Result } from '../services/check-runner.ts';
+import type { CheckOutcome } from '../services/check-runner.ts';
 import type { KnownHealth } from '../services/definitions.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 
@@ -51,14 +51,14 @@ export function healthOf({ StartedAt: startedAt, Health }: ContainerState): Know
   return startedAt && Health?.Status ? { startedAt, status: Health.Status } : undefined;
 }
 
-export const containerRunning: Result = { status: 'passing', output: 'The container is running' };
+export const containerRunning: CheckOutcome = { status: 'passing', output: 'The container is running' };
 
 /** Whether the engine knows only that the process runs, because the container has no health check. */
 export function merelyRuns({ Paused, Health }: ContainerState): boolean {
   return !Paused && !['starting', 'healthy', 'unhealthy'].includes(Health?.Status ?? '');
 }
 
-export function resultOf({ Paused, Health }: ContainerState): Result {
+export function resultOf({ Paused, Health }: ContainerState): CheckOutcome {
   if (Paused) return { status: 'critical', output: 'The container is paused' };
   if (Health?.Status === 'starting') return containerStarting;
   if (Health?.Status === 'healthy') return containerHealthy;

@@ -12,7 +12,7 @@ import { namesLeader, questionOf } from '../memory/questions.ts';
 import { withAliasResolved } from './dns-aliases.ts';
 import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from './dns-messages.ts';
 import { ttlOfName } from './dns-ttl.ts';
-import { type Failover, Outage } from './failover.ts';
+import { type Failover, OutageError } from './failover.ts';
 import { type AgentLimits, agentLimits } from './limits.ts';
 import { bearer, objectIn, type Reply } from './member-connection.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
@@ -84,7 +84,7 @@ export class DnsResolver {
   #orFailure(asking: Promise<Buffer | ResponseCode>): Promise<Buffer | ResponseCode> {
     return asking.catch((error: unknown) => {
       // The pool has logged which members have failed.
-      if (!(error instanceof Outage)) this.#warn(errorText(error));
+      if (!(error instanceof OutageError)) this.#warn(errorText(error));
       return 'SERVFAIL';
     });
   }
@@ -165,7 +165,7 @@ export class DnsResolver {
       const isForeignAddress = kind === 'reverse' && isResult && !isKnown && !hasAnswers(served.body);
       reply = question && !isForeignAddress ? await memory.learn(question, served) : served;
     } catch (error) {
-      const recalled = error instanceof Outage && question && memory.recallInOutage(question);
+      const recalled = error instanceof OutageError && question && memory.recallInOutage(question);
       if (!recalled) throw error;
       return rotated(recalled.body, query.type, facilities.random());
     } finally {

@@ -5,10 +5,10 @@ import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { NoMemberError } from '../member-link.ts';
 import { ClientPartitions } from './client-partitions.ts';
-import { Lane } from './lane.ts';
+import { RequestLane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
-import { ConnectionError, type MemberConnection, type Outgoing, objectIn, type Reply } from './member-connection.ts';
-import type { Finding, MemberPool, PoolMember } from './member-pool.ts';
+import { type MemberConnection, NoResponseError, type Outgoing, objectIn, type Reply } from './member-connection.ts';
+import type { MemberPool, MemberReadiness, PoolMember } from './member-pool.ts';
 
 /** How one request is sent. */
 export interface Plan {
@@ -32,7 +32,7 @@ export interface Served extends Reply {
 }
 
 /** No member has served a request. */
-export class Outage extends NoMemberError {
+export class OutageError extends NoMemberError {
   /** Whether a member may have carried the request out. */
   readonly mayHaveHappened: boolean;
 
@@ -59,7 +59,7 @@ export class Failover {
   readonly cuts: ClientPartitions;
   readonly #pool: MemberPool;
   readonly #facilities: Facilities;
-  readonly #lanes = new Map<LaneName, Lane>();
+  readonly #lanes = new Map<LaneName, RequestLane>();
   readonly #closing = new AbortController();
 
   constructor(pool: MemberPool, facilities: Facilities) {
@@ -86,16 +86,16 @@ export class Failover {
         const sentAtMs = this.#facilities.monotonicMs();
         const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
         const outcome = await this.#attempt(known, plan, limitMs, isHopeless);
-        if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof ConnectionError));
-        if (outcome instanceof ConnectionError) {
+        if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof NoResponseError));
+        if (outcome instanceof NoResponseError) {
           reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
           mayHaveHappened ||= outcome.wasSent;
         } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
         else return outcome;
-        if (mayHaveHappened && !plan.isRepeatable) throw new Outage(reasons.values(), true);
+        if (mayHaveHappened && !plan.isRepeatable) throw new OutageError(reasons.values(), true);
         if (!refusal && isHopeless()) {
           const all = this.#pool.all.map((each) => reasons.get(each) ?? `${each.address}: ${silenceText}.`);
-          throw new Outage(all, mayHaveHappened);
+          throw new OutageError(all, mayHaveHappened);
         }
         const nowMs = this.#facilities.monotonicMs();
         if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) [failingSinceMs, round] = [nowMs, 0];
@@ -106,7 +106,7 @@ export class Failover {
       if (this.#facilities.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
       await sleep(this.#facilities, delayMs, plan.signal);
     }
-    throw new Outage(reasons.values(), mayHaveHappened);
+    throw new OutageError(reasons.values(), mayHaveHappened);
   }
 
   async #attempt(
@@ -114,13 +114,13 @@ export class Failover {
     plan: Plan,
     limitMs: number,
     isHopeless: () => boolean,
-  ): Promise<Served | ConnectionError> {
+  ): Promise<Served | NoResponseError> {
     const pool = this.#pool;
     const leaving = new AbortController();
     const ending = new Ending([plan.signal, this.#closing.signal, leaving.signal]);
     let isStreaming = false;
     let silences = 0;
-    const found = (finding: Finding) => {
+    const found = (finding: MemberReadiness) => {
       silences = finding === 'silent' ? silences + 1 : 0;
       // A request that cannot move gives its member more chances, because the member may only be overloaded.
       const canMove = plan.isRepeatable && !isStreaming && pool.hasWorking;
@@ -157,15 +157,15 @@ export class Failover {
       return { ...reply, member: known.member };
     } catch (error) {
       if (!ending.signal.aborted) pool.broke(known, sentAtMs, errorText(error));
-      return error instanceof ConnectionError ? error : new ConnectionError(errorText(error), false);
+      return error instanceof NoResponseError ? error : new NoResponseError(errorText(error), false);
     } finally {
       cancelTimer();
       if (!isStreaming) end();
     }
   }
 
-  #laneOf(name: LaneName): Lane {
-    const lane = this.#lanes.get(name) ?? new Lane(laneSizes[name]);
+  #laneOf(name: LaneName): RequestLane {
+    const lane = this.#lanes.get(name) ?? new RequestLane(laneSizes[name]);
     this.#lanes.set(name, lane);
     return lane;
   }
@@ -176,7 +176,7 @@ export class Failover {
 }
 
 /** Returns an error if the response says that the member, or a proxy before it, could not serve the request. */
-function failureIn({ status, headers, body }: Reply): ConnectionError | null {
+function failureIn({ status, headers, body }: Reply): NoResponseError | null {
   const outage = headers[outageHeader];
   if (outage === undefined && (status < 502 || status > 504)) return null;
   const json = objectIn(body);
@@ -184,7 +184,7 @@ function failureIn({ status, headers, body }: Reply): ConnectionError | null {
   if (status === 503 && typeof json.status === 'string') return null;
   const text = outage === undefined ? String(json.message ?? `status ${status}`) : String(body);
   const isRefused = outage === 'service_unavailable' || (status === 503 && headers['retry-after'] !== undefined);
-  return new ConnectionError(text.slice(0, 500), !isRefused);
+  return new NoResponseError(text.slice(0, 500), !isRefused);
 }
 
 /**

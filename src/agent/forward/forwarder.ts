@@ -8,7 +8,7 @@ import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { fromMemory, hasIndexOf, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
 import type { Question } from '../memory/questions.ts';
-import { type Failover, Outage, type Plan } from './failover.ts';
+import { type Failover, OutageError, type Plan } from './failover.ts';
 import { LockGuard, unconfirmedMs } from './lock-guard.ts';
 import { bearer, type Reply } from './member-connection.ts';
 import type { MemberPool } from './member-pool.ts';
@@ -70,7 +70,7 @@ export class Forwarder {
       if (question) return await this.#readOrRecall(request, question);
       return await this.#options.failover.send(this.#planOf(request));
     } catch (error) {
-      if (!(error instanceof Outage)) throw error;
+      if (!(error instanceof OutageError)) throw error;
       if (kind.isRead || !error.mayHaveHappened) throw new RegistryError('service_unavailable', error.message);
       throw new RegistryError('outcome_unknown', `The write may or may not have been carried out. ${error.message}`);
     }
@@ -86,7 +86,7 @@ export class Forwarder {
       throw new RegistryError('forbidden', message);
     }
     return this.#options.failover.send(this.#planOf(request)).catch((error: unknown) => {
-      throw error instanceof Outage ? new RegistryError('service_unavailable', error.message) : error;
+      throw error instanceof OutageError ? new RegistryError('service_unavailable', error.message) : error;
     });
   }
 
@@ -144,7 +144,7 @@ export class Forwarder {
       });
       return reply;
     } catch (error) {
-      if (!(error instanceof Outage)) throw error;
+      if (!(error instanceof OutageError)) throw error;
       // Consul's library repeats the read of a lock after a 500, for 10 s in Vault. After a 503 it gives the lock up.
       const text = `The agent has reached no member with a leader for ${unconfirmedMs / 1_000} s, so the sessions of this host can end. ${error.message}`;
       return { status: 503, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: Buffer.from(text) };
@@ -184,7 +184,7 @@ export class Forwarder {
         const isSeen = reply.status === 200 && memory.isAwaiting(question) && hasIndexOf(reply, query);
         if (!isSeen || !(await this.#pause(endsAtMs, request.signal))) return reply;
       } catch (error) {
-        const recalled = error instanceof Outage && !request.signal.aborted && memory.recallInOutage(question);
+        const recalled = error instanceof OutageError && !request.signal.aborted && memory.recallInOutage(question);
         if (!recalled) throw error;
         // A blocking query that has the remembered result already waits as usual, so that its client does not spin.
         if (isNewerThan(recalled, query) || !(await this.#pause(endsAtMs, request.signal))) return fromMemory(recalled);

@@ -1,7 +1,7 @@
 import { onAbort } from '../../client/calls/ending.ts';
 
 /** Lets a limited number of requests run at once. The others wait in the order of their arrival. */
-export class Lane {
+export class RequestLane {
   #free: number;
   readonly #waiting = new Set<() => void>();
 

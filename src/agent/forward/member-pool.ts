@@ -1,7 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import type { CaSource, Transport } from '../../client/calls/member.ts';
+import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
@@ -10,13 +10,13 @@ import { MemberConnection } from './member-connection.ts';
 export type PoolMember = KnownMember<MemberConnection>;
 
 /** An `unready` member responds, but has no leader, is behind or is drained. It can still serve stale reads. */
-export type Finding = 'ready' | 'unready' | 'silent';
+export type MemberReadiness = 'ready' | 'unready' | 'silent';
 
 /** A request that waits for a member. */
 export interface Waiter {
   /** How long the request may wait before its member is probed, and the time between further probes. */
   probeEveryMs(): number;
-  found(finding: Finding): void;
+  found(finding: MemberReadiness): void;
 }
 
 export interface PoolOptions {
@@ -47,7 +47,7 @@ class Observation {
   isProbed = false;
   /** A request to the member has failed, and no probe has shown yet whether the member is the cause. */
   isSuspect = false;
-  finding: Finding = 'ready';
+  finding: MemberReadiness = 'ready';
   cancelTick: (() => void) | null = null;
 }
 
@@ -66,7 +66,7 @@ export class MemberPool {
   confirmedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor({ urls, ca, token, facilities, log, onFound, connect }: PoolOptions) {
-    const transport: Transport<MemberConnection> = {
+    const transport: ClientTransport<MemberConnection> = {
       connect: connect ?? ((address) => new MemberConnection(address, ca, facilities)),
       addressOf: ({ rest_address }) => (URL.canParse(rest_address) ? rest_address : ''),
       isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
@@ -167,7 +167,7 @@ export class MemberPool {
     if (this.#isClosed || observation.isProbed || sentAtMs - observation.probedAtMs < probeTickMs / 2) return;
     observation.isProbed = true;
     observation.probedAtMs = sentAtMs;
-    const end = (finding: Finding, reason = '') => {
+    const end = (finding: MemberReadiness, reason = '') => {
       observation.isProbed = false;
       observation.isSuspect = false;
       if (finding === 'ready') {
@@ -191,7 +191,7 @@ export class MemberPool {
       );
   }
 
-  #note(known: PoolMember, finding: Finding, reason: string): void {
+  #note(known: PoolMember, finding: MemberReadiness, reason: string): void {
     const observation = this.#of(known);
     if (this.#isClosed || observation.finding === finding) return;
     observation.finding = finding;

@@ -32,7 +32,7 @@ const clockMarginMs = 10 * 60_000;
 const historyBytes = 4 * 1024 * 1024;
 
 /** Reads from the member that has given the fresh answer, with the token of the question. */
-export interface Reader {
+export interface MemberReader {
   readonly token: string | undefined;
   /** Returns `null` if the request fails. */
   get(target: string, bufferBytes: number): Promise<Reply | null>;
@@ -67,7 +67,7 @@ export class AwaitedParts {
     target: string,
     old: Answer,
     first: Answer,
-    reader: Reader,
+    reader: MemberReader,
   ): Promise<{ readonly answer: Answer; readonly isAwaiting: boolean }> {
     const oldParts = partsOf(target, old);
     const lost = lostOf(oldParts, partsOf(target, first));
@@ -91,7 +91,7 @@ export class AwaitedParts {
     return { answer: provisional({ status: old.status, headers, body }), isAwaiting: true };
   }
 
-  #absent(cut: ClientPartition, target: string, lost: readonly Part[], reader: Reader): Promise<Absent> {
+  #absent(cut: ClientPartition, target: string, lost: readonly Part[], reader: MemberReader): Promise<Absent> {
     const asked = serviceOf(target);
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
     if (asked) search.set('service', nativeName(asked.service));

@@ -2,19 +2,19 @@ import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/native-names.ts';
-import { isEngineCheck, type OwnedCheck, type Status } from './definitions.ts';
+import { type HostedStatus, isEngineCheck, type OwnedCheck } from './definitions.ts';
 import { rulesOf } from './origins.ts';
 import { ReasonChanges } from './reason-changes.ts';
 
-export interface Result {
-  readonly status: Status;
+export interface CheckOutcome {
+  readonly status: HostedStatus;
   readonly output: string;
 }
 
 /** Probes a check or runs its script once. It never rejects, and returns `null` if the machine was too busy for a result. */
-export type Probe = (check: OwnedCheck, signal: AbortSignal) => Promise<Result | null>;
+export type Probe = (check: OwnedCheck, signal: AbortSignal) => Promise<CheckOutcome | null>;
 
-export interface SavedResult extends Result {
+export interface SavedResult extends CheckOutcome {
   /** The result of `subjectOf`. */
   readonly subject: string;
   /** The part of a TTL that has passed. */
@@ -22,7 +22,7 @@ export interface SavedResult extends Result {
 }
 
 /** Replaces a result that is too old. The first new result ends it, whatever the thresholds are. */
-export const noCurrentResult: Result = { status: 'critical', output: 'No result since the agent was stopped' };
+export const noCurrentResult: CheckOutcome = { status: 'critical', output: 'No result since the agent was stopped' };
 
 export interface CheckEvents {
   /** The check has its first result, another status, or another reason for its failure. */
@@ -35,7 +35,7 @@ interface Running {
   check: OwnedCheck;
   readonly subject: string;
   /** It is absent while the check has only its initial status. */
-  result: Result | undefined;
+  result: CheckOutcome | undefined;
   readonly ending: AbortController;
   reasons: ReasonChanges;
   ttlBeganAtMs?: number;
@@ -91,14 +91,14 @@ export class CheckRunner {
   }
 
   /** The check need not run yet. It then has the result with which it would begin. */
-  resultOf(check: OwnedCheck): Result {
+  resultOf(check: OwnedCheck): CheckOutcome {
     const running = this.#running.get(check.id);
     const isSame = running && (running.check === check || running.subject === subjectOf(check));
     return (isSame && running.result) || { status: check.initialStatus, output: '' };
   }
 
   /** Sets the result of a TTL check, and begins its TTL again. */
-  report(id: string, result: Result): void {
+  report(id: string, result: CheckOutcome): void {
     const running = this.#running.get(id);
     if (!running) return;
     this.#expireLater(running);
@@ -140,7 +140,7 @@ export class CheckRunner {
       // The thresholds protect only a real result, which `Streak` knows by its output. A script need not print anything.
       const stored = { status: this.resultOf(running.check).status, output: hasResult(running) ? 'probed' : '' };
       const next = probed && streak.add(options, probed, stored);
-      if (next) this.#set(running, next as Result);
+      if (next) this.#set(running, next as CheckOutcome);
       await sleep(this.#facilities, options.interval * 1_000, signal);
     }
   }
@@ -156,7 +156,7 @@ export class CheckRunner {
     });
   }
 
-  #set(running: Running, { status, output }: Result): void {
+  #set(running: Running, { status, output }: CheckOutcome): void {
     const hasChanged = !hasResult(running) || running.result?.status !== status;
     const earlier = running.result?.output ?? '';
     running.result = { status, output: asOutput(output) };

@@ -16,7 +16,7 @@ export interface DrainCheck {
 const patienceMs = 750;
 
 /** Knows which services of the host are drained. An operator drains at the members, so only they can tell. */
-export class Drains {
+export class HostDrains {
   readonly #members: MemberCalls;
   readonly #facilities: Facilities;
   readonly #node: () => HostNode;

@@ -7,7 +7,7 @@ import { invalid } from '../../consul/fields.ts';
 import { parseFilter, type Shape } from '../../consul/filter.ts';
 import { secondsOf, waitMsOf } from '../../consul/go-duration.ts';
 import { hashOf } from '../../model/consul/native-names.ts';
-import type { Result } from './check-runner.ts';
+import type { CheckOutcome } from './check-runner.ts';
 import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';
 import { programOrigin } from './origins.ts';
@@ -15,7 +15,7 @@ import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
 import { drainsOf, toChecks, toHealth, toSelf, toService } from './views.ts';
 
-export interface Endpoint {
+export interface AgentEndpoint {
   readonly method: 'GET' | 'PUT';
   /** The path after `/v1/agent/`. */
   readonly path: string;
@@ -34,12 +34,12 @@ export function write(
   path: string,
   run: (request: AgentRequest, rest: string) => Promise<void>,
   rest?: string,
-): Endpoint {
+): AgentEndpoint {
   return { method: 'PUT', path, rest, serve: (...given) => run(...given).then(() => ({ status: 200, body: '' })) };
 }
 
-export function writeEndpoints(host: Host): Endpoint[] {
-  const report = (path: string, resultOf: (request: AgentRequest) => Result) =>
+export function writeEndpoints(host: Host): AgentEndpoint[] {
+  const report = (path: string, resultOf: (request: AgentRequest) => CheckOutcome) =>
     write(`check/${path}`, async (request, id) => host.report(request.token, id, resultOf(request)), 'check ID');
   const maintain = async ({ query, token }: AgentRequest, key: string) => {
     if (!query.get('enable')) throw invalid('Missing value for enable. Use true or false.');
@@ -73,15 +73,15 @@ export function writeEndpoints(host: Host): Endpoint[] {
       await host.change(request.token, check.serviceId, (before) => before.withCheck(check));
     }),
     write('check/deregister', removeCheck, 'check ID'),
-    report('update', (request) => parseCheckUpdate(bodyOf(request)) as Result),
+    report('update', (request) => parseCheckUpdate(bodyOf(request)) as CheckOutcome),
     ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
       report(path, ({ query }) => ({ status, output: query.get('note') ?? '' })),
     ),
   ];
 }
 
-export function readEndpoints(host: Host, facilities: Facilities): Endpoint[] {
-  const read = (path: string, serve: Endpoint['serve'], rest?: string): Endpoint => ({
+export function readEndpoints(host: Host, facilities: Facilities): AgentEndpoint[] {
+  const read = (path: string, serve: AgentEndpoint['serve'], rest?: string): AgentEndpoint => ({
     method: 'GET',
     path,
     rest,

@@ -3,7 +3,7 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
-import type { Problems } from './problems.ts';
+import type { HostProblems } from './problems.ts';
 
 export interface Lease {
   readonly target: HeartbeatTarget;
@@ -26,16 +26,16 @@ export interface HeartbeatEvents {
 const maxPendingBatches = 4;
 
 /** Renews all instances of the host, in one batch for each token. No batch waits for another batch or for other work. */
-export class Heartbeats {
+export class HostHeartbeats {
   readonly #members: MemberCalls;
   readonly #facilities: Facilities;
-  readonly #problems: Problems;
+  readonly #problems: HostProblems;
   readonly #events: HeartbeatEvents;
   readonly #pending = new Map<string | undefined, number>();
   #cancel = () => {};
   #ending = new AbortController();
 
-  constructor(members: MemberCalls, facilities: Facilities, problems: Problems, events: HeartbeatEvents) {
+  constructor(members: MemberCalls, facilities: Facilities, problems: HostProblems, events: HeartbeatEvents) {
     this.#members = members;
     this.#facilities = facilities;
     this.#problems = problems;

@@ -4,14 +4,14 @@ import { textHeaders } from '../../consul/agent-api.ts';
 import { invalid } from '../../consul/fields.ts';
 import { refuseOtherNamespace } from '../../consul/namespaces.ts';
 import { leftOnPurpose } from '../../model/nodes/departure.ts';
-import { type ContainerOptions, Follower } from '../containers/follower.ts';
+import { type ContainerOptions, EngineFollower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';
-import { type Endpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
+import { type AgentEndpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
 import { Host, type HostConfig, type HostParts } from './host.ts';
 import { MemberCalls, RefusalError } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
-import type { Log } from './problems.ts';
+import type { HostLog } from './problems.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, errorResponse, json } from './requests.ts';
 import { DiskStore, type Store } from './store.ts';
@@ -21,7 +21,7 @@ export type { AgentRequest, AgentResponse };
 export interface HostServicesOptions {
   readonly link: MemberLink;
   readonly facilities: Facilities;
-  readonly log: Log;
+  readonly log: HostLog;
   readonly dataDirectory: string;
   /** The configuration, with the final name and address of the node. */
   readonly config: HostConfig;
@@ -43,8 +43,8 @@ const prefix = '/v1/agent/';
 /** Owns the services and checks of this host, and serves `/v1/agent/…`. */
 export class HostServices {
   readonly #host: Host;
-  readonly #follower: Follower | undefined;
-  readonly #endpoints: readonly Endpoint[];
+  readonly #follower: EngineFollower | undefined;
+  readonly #endpoints: readonly AgentEndpoint[];
 
   constructor(options: HostServicesOptions) {
     const { link, facilities, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
@@ -52,7 +52,7 @@ export class HostServices {
     const members = new MemberCalls(link, facilities);
     const followsContainers = options.containers !== undefined;
     const host = new Host({ members, facilities, log, store, probe, token, findAddress, followsContainers }, config);
-    this.#follower = options.containers && new Follower(options.containers, host, { facilities, log, probe });
+    this.#follower = options.containers && new EngineFollower(options.containers, host, { facilities, log, probe });
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),

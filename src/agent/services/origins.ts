@@ -1,7 +1,7 @@
 /** A service or a check comes from a file, a program or a container. Each of these origins has one row of rules. */
 
 /** Where a definition comes from, in the form that the data directory has. Use `rulesOf` to decide anything by it. */
-export interface Origin {
+export interface DefinitionOrigin {
   /** A definition without a token uses the default token, which can change while the definition stays. */
   readonly token?: string | undefined;
   readonly isFromFile: boolean;
@@ -53,27 +53,27 @@ const rules: Readonly<Record<OriginKind, OriginRules>> = {
   },
 };
 
-export function rulesOf(origin: Origin): OriginRules {
+export function rulesOf(origin: DefinitionOrigin): OriginRules {
   return rules[kindOf(origin)];
 }
 
-export function comesFrom(kind: OriginKind, origin: Origin | undefined): boolean {
+export function comesFrom(kind: OriginKind, origin: DefinitionOrigin | undefined): boolean {
   return origin !== undefined && kindOf(origin) === kind;
 }
 
-export function fileOrigin(token: string | undefined): Origin {
+export function fileOrigin(token: string | undefined): DefinitionOrigin {
   return { token, isFromFile: true };
 }
 
-export function programOrigin(token: string | undefined): Origin {
+export function programOrigin(token: string | undefined): DefinitionOrigin {
   return { token, isFromFile: false };
 }
 
-export function containerOrigin(container: string): Origin {
+export function containerOrigin(container: string): DefinitionOrigin {
   return { isFromFile: false, container };
 }
 
-function kindOf({ isFromFile, container }: Origin): OriginKind {
+function kindOf({ isFromFile, container }: DefinitionOrigin): OriginKind {
   if (isFromFile) return 'file';
   return container === undefined ? 'program' : 'container';
 }

@@ -1,7 +1,7 @@
 import { runInProcessGroup } from '../../base/runtime/process-group.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { Prober } from '../../probes/prober.ts';
-import type { Probe, Result } from './check-runner.ts';
+import type { CheckOutcome, Probe } from './check-runner.ts';
 import type { OwnedCheck } from './definitions.ts';
 import { rulesOf } from './origins.ts';
 
@@ -40,7 +40,7 @@ async function runScript(
   facilities: Facilities,
   stopped: AbortSignal,
   killed: Set<string>,
-): Promise<Result> {
+): Promise<CheckOutcome> {
   const { args = [], options } = check;
   const script = JSON.stringify([check.id, args]);
   const timedOut = `Timed out (${options.timeout}s) running check`;

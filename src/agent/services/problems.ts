@@ -1,13 +1,13 @@
 import type { AgentLog } from '../agent-log.ts';
 
-export type Log = Pick<AgentLog, 'info' | 'warn'>;
+export type HostLog = Pick<AgentLog, 'info' | 'warn'>;
 
 /** Logs a problem once when it begins and once when it ends, however often the agent meets it in between. */
-export class Problems {
-  readonly #log: Log;
+export class HostProblems {
+  readonly #log: HostLog;
   readonly #open = new Map<string, string>();
 
-  constructor(log: Log) {
+  constructor(log: HostLog) {
     this.#log = log;
   }
 

@@ -8,7 +8,7 @@ import type { SavedResult } from './check-runner.ts';
 import { hasLock, lockDirectory } from './directory-lock.ts';
 import type { InventoryRecord } from './inventory.ts';
 import type { FormerInstance } from './node/former-node.ts';
-import type { Log } from './problems.ts';
+import type { HostLog } from './problems.ts';
 import type { SavedInstance } from './slot.ts';
 
 /** What an agent keeps through a restart. */
@@ -61,7 +61,7 @@ const format = 1;
 export class DiskStore implements Store {
   readonly #directory: string;
   readonly #path: string;
-  readonly #log: Log;
+  readonly #log: HostLog;
   readonly #bootIdPath: string;
   #bootId = '';
   #directoryId = '';
@@ -70,7 +70,7 @@ export class DiskStore implements Store {
   #isConfirming = false;
   #unlock: (() => Promise<void>) | undefined;
 
-  constructor(directory: string, log: Log, bootIdPath = '/proc/sys/kernel/random/boot_id') {
+  constructor(directory: string, log: HostLog, bootIdPath = '/proc/sys/kernel/random/boot_id') {
     this.#directory = directory;
     this.#path = join(directory, 'services.json');
     this.#log = log;

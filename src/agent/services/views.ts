@@ -1,6 +1,6 @@
 /** This file builds the objects that Consul's agent returns for its own services and checks. */
 
-import { consulVersion, nodeIdOf, type ServiceHealth, serviceHealthOf } from '../../consul/agent-api.ts';
+import { type AgentServiceHealth, consulVersion, nodeIdOf, serviceHealthOf } from '../../consul/agent-api.ts';
 import { nodeMaintenanceId, type OwnedService, serviceMaintenancePrefix } from './definitions.ts';
 import type { DrainCheck } from './drains.ts';
 import type { Host } from './host.ts';
@@ -30,7 +30,7 @@ export function toChecks(host: Host, service?: OwnedService) {
   return [shown(checkId, `${title} Maintenance Mode`, 'maintenance', maintenance, 'critical', ''), ...checks];
 }
 
-export function toHealth(host: Host, service: OwnedService, drains: readonly DrainCheck[]): ServiceHealth {
+export function toHealth(host: Host, service: OwnedService, drains: readonly DrainCheck[]): AgentServiceHealth {
   const own = [...toChecks(host, service), ...toChecks(host)];
   return serviceHealthOf(toService(service), [...drainsOf(host, service, drains), ...own]);
 }

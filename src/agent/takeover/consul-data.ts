@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isObject } from '../../consul/file-definitions.ts';
 import { embeddedCheckFields } from '../../consul/known-fields.ts';
 import type { Body } from '../config/agent-config.ts';
-import type { Result } from '../services/check-runner.ts';
+import type { CheckOutcome } from '../services/check-runner.ts';
 
 export interface SavedService {
   readonly file: string;
@@ -25,7 +25,7 @@ export interface SavedCheck {
 }
 
 /** The last report to a TTL check. */
-export interface SavedReport extends Result {
+export interface SavedReport extends CheckOutcome {
   readonly checkId: string;
   readonly expiresAtMs: number;
 }

@@ -1,11 +1,11 @@
-import { agentHealthResponse, type ServiceHealth, serviceHealthOf } from '../../consul/agent-api.ts';
+import { type AgentServiceHealth, agentHealthResponse, serviceHealthOf } from '../../consul/agent-api.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
-import { type Entry, toRegisteredService, toServiceChecks } from './entries.ts';
+import { type CatalogEntry, toRegisteredService, toServiceChecks } from './entries.ts';
 import { valuesOf } from './requests.ts';
 
 /** Serves `agent/health/service` from the instances that a member has for an agent. */
 
-export function toServiceHealth(entry: Entry): ServiceHealth {
+export function toServiceHealth(entry: CatalogEntry): AgentServiceHealth {
   return serviceHealthOf(toRegisteredService(entry), toServiceChecks(entry));
 }
 
@@ -15,7 +15,7 @@ export function sendAgentHealth(
   reply: RestReply,
   by: 'name' | 'id',
   wanted: string,
-  found: readonly ServiceHealth[],
+  found: readonly AgentServiceHealth[],
 ): void {
   const wish = { format: valuesOf(request, 'format')[0], accept: request.headers.accept };
   const { status, headers, body } = agentHealthResponse(by, wanted, found, wish);

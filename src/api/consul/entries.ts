@@ -9,14 +9,14 @@ import { membersService } from '../../model/members-service.ts';
 import { isEngineSilent } from '../../model/nodes/engine-check.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isHosted, ownerOf } from '../../model/owners.ts';
-import type { Elections } from '../../model/selector/selector.ts';
+import type { ElectionLookup } from '../../model/selector/selector.ts';
 import { withTrueLabels } from '../../model/selector/shown-labels.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
 
 /** Builds the objects of Consul's responses. Each instance brings its own node (`nodeOf`) and that node's checks. */
 
 /** An instance, together with the values that Consul's API shows for it. */
-export interface Entry {
+export interface CatalogEntry {
   readonly instance: Instance;
   readonly service: ShownService;
   /** The region of the instance. */
@@ -35,8 +35,8 @@ export function entryOf(
   instance: Instance,
   ownDatacenter: string,
   origin: IndexOrigin,
-  elections: Elections | null,
-): Entry | null {
+  elections: ElectionLookup | null,
+): CatalogEntry | null {
   const { datacenter = ownDatacenter } = instance.registration;
   const isHidden = instance.registration.name === membersService || isNodeInstance(instance.registration);
   const registered = isHidden ? null : shownService(instance);
@@ -45,7 +45,7 @@ export function entryOf(
 }
 
 /** Returns `null` unless the instance stands for a node. */
-export function nodeEntryOf(instance: Instance, datacenter: string, origin: IndexOrigin): Entry | null {
+export function nodeEntryOf(instance: Instance, datacenter: string, origin: IndexOrigin): CatalogEntry | null {
   const service = instance.registration.compat?.consul;
   if (service?.id !== '' || !isPartOfNode(instance.registration)) return null;
   return { instance, service, datacenter, index: indexOfRevision(instance.revision, origin), isNode: true };
@@ -54,18 +54,18 @@ export function nodeEntryOf(instance: Instance, datacenter: string, origin: Inde
 /** The indexes of nodes, and of a `serfHealth` without an agent, are constant. */
 const unchanged = { CreateIndex: 1, ModifyIndex: 1 };
 
-function indexesOf({ index }: Entry) {
+function indexesOf({ index }: CatalogEntry) {
   return { CreateIndex: index, ModifyIndex: index };
 }
 
 /** Returns a text that identifies the node of an instance. Nodes in different regions can have the same name. */
-export function nodeKeyOf({ service, instance: { registration } }: Entry): string {
+export function nodeKeyOf({ service, instance: { registration } }: CatalogEntry): string {
   const name = nodeOf(service).name.toLowerCase();
   return registration.datacenter === undefined ? name : `${name} in ${registration.datacenter}`;
 }
 
 /** Consul adds the network segment, which is always empty, to the meta of an agent's node. */
-export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>> {
+export function nodeMetaOf({ instance }: CatalogEntry): Readonly<Record<string, string>> {
   const { hosted, external } = instance.registration.compat?.consul ?? {};
   return hosted ? { 'consul-network-segment': '', ...hosted.meta } : (external?.meta ?? {});
 }
@@ -74,7 +74,7 @@ export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>
  * Without a host agent, a node is named after the address of its instance or the `Node` of an external service, and
  * always passes `serfHealth`. The node of a copy from another region has no meta.
  */
-export function toNode(entry: Entry) {
+export function toNode(entry: CatalogEntry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
   if (!isHosted(entry.instance.registration)) return { ...node, Meta: nodeMetaOf(entry) };
   const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
@@ -91,7 +91,7 @@ export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, k
 }
 
 /** Consul's agent tags the IP address of a service for both networks. `catalog/register` adds no such tags. */
-export function toService(entry: Entry) {
+export function toService(entry: CatalogEntry) {
   const { address: Address, port: Port, others } = entry.service;
   const { registration } = entry.instance;
   const [service, family] = [toRegisteredService(entry), isIP(Address)];
@@ -102,7 +102,7 @@ export function toService(entry: Entry) {
 }
 
 /** Unlike in Consul 1.7.3, `Address` is never empty, and `Proxy` and a missing `Meta` are `{}`. */
-export function toRegisteredService(entry: Entry) {
+export function toRegisteredService(entry: CatalogEntry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
   const { Node: _node, ...others } = entry.service.others;
   const Weights = { Passing: weights.passing, Warning: weights.warning };
@@ -110,7 +110,7 @@ export function toRegisteredService(entry: Entry) {
   return { ...own, EnableTagOverride: false, ...others, Proxy: {}, Connect: {}, ...indexesOf(entry) };
 }
 
-export function toCatalogEntry(entry: Entry) {
+export function toCatalogEntry(entry: CatalogEntry) {
   const { Meta: NodeMeta, ...node } = toNode(entry);
   const { Service: Name, CreateIndex, ModifyIndex, ...service } = toService(entry);
   const prefixed = Object.entries({ Kind: '', Name, ...service }).map(([field, value]) => [`Service${field}`, value]);
@@ -118,7 +118,7 @@ export function toCatalogEntry(entry: Entry) {
 }
 
 /** Returns the checks of an instance's node, sorted by id. */
-export function toNodeChecks(entry: Entry): HealthCheck[] {
+export function toNodeChecks(entry: CatalogEntry): HealthCheck[] {
   const { instance, service, isNode } = entry;
   const { checks = [], compat } = instance.registration;
   const alive = checkOfNode(nodeOf(service));
@@ -174,7 +174,7 @@ function statusOfCheck(state: CheckState | undefined, instance: Instance): strin
  * A native instance without checks and an instance of a source get a check that shows their status. Consul's clients
  * know no other status, and Fabio routes only instances that have a check.
  */
-export function toServiceChecks(entry: Entry): HealthCheck[] {
+export function toServiceChecks(entry: CatalogEntry): HealthCheck[] {
   const { instance, service } = entry;
   const { registration, checks: states = [], maintenance } = instance;
   const { checks = [], compat } = registration;
@@ -212,15 +212,15 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
 }
 
 /** Returns the checks of a service without a maintenance that only repeats the `_node_maintenance` of `node`. */
-export function toChecksBesideNode(entry: Entry, node: Entry): HealthCheck[] {
+export function toChecksBesideNode(entry: CatalogEntry, node: CatalogEntry): HealthCheck[] {
   const reason = node.isNode && node.instance.maintenance?.reason;
   return toServiceChecks(entry).filter(({ Type, Notes }) => Type !== 'maintenance' || Notes !== reason);
 }
 
-export function toHealthEntry(entry: Entry) {
+export function toHealthEntry(entry: CatalogEntry) {
   return { Node: toNode(entry), Service: toService(entry), Checks: allChecksOf(entry) };
 }
 
-export function allChecksOf(entry: Entry): HealthCheck[] {
+export function allChecksOf(entry: CatalogEntry): HealthCheck[] {
   return [...toNodeChecks(entry), ...toServiceChecks(entry)];
 }

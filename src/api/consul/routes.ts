@@ -25,7 +25,7 @@ import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
 import { agentOf, flagOf, hostedNodeOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
-import { type Form, forms, type Selection, viewOf } from './views.ts';
+import { type ConsulSelection, type Form, forms, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
 const areas = [
@@ -146,7 +146,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     reply: RestReply,
     scope: ListingScope,
     form: Form<T>,
-    own?: Partial<Selection>,
+    own?: Partial<ConsulSelection>,
   ): Eventually<Buffer> => {
     const [filter = ''] = valuesOf(request, 'filter');
     const nodeMeta = valuesOf(request, 'node-meta');

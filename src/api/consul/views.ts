@@ -17,8 +17,8 @@ import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/
 import { concatenating } from '../encoding.ts';
 import { toServiceHealth } from './agent-health.ts';
 import {
+  type CatalogEntry,
   checkOfNode,
-  type Entry,
   entryOf,
   nodeEntryOf,
   nodeKeyOf,
@@ -36,7 +36,7 @@ import {
 import type { OwnNode } from './own-node.ts';
 
 /** The path and the query parameters of a read, which select its instances. */
-export interface Selection {
+export interface ConsulSelection {
   /** The name of this cluster's region. */
   readonly datacenter: string;
   /** Whether each service shows only the nearest region in which a usable instance matches the rest of the selection. */
@@ -73,11 +73,11 @@ export interface Form<T = unknown> {
   /** See `ServiceScope.hidesStatus`. */
   readonly hidesStatus?: true;
   /** @param first is the first entry of the same node. Only that entry lists the node, so that a response has it once. */
-  elementsOf(entry: Entry, selection: Selection, first: Entry): readonly T[];
+  elementsOf(entry: CatalogEntry, selection: ConsulSelection, first: CatalogEntry): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
   keyOf?(element: T): string;
   /** If this is present, the response is the summary's result, and not the elements themselves. `see` gets each selected instance, even if the filter drops its elements. */
-  summarize?(): { see?(entry: Entry): void; add(element: T): void; result(): unknown };
+  summarize?(): { see?(entry: CatalogEntry): void; add(element: T): void; result(): unknown };
   /** Returns the response for the caller's own node while it has no services. Other nodes exist only with a service. */
   ofEmptyNode?(node: OwnNode, datacenter: string, filter: (element: T) => boolean): unknown;
 }
@@ -227,7 +227,7 @@ export interface Built<T> {
 }
 
 /** Returns the view that builds the body of a response. An invalid filter throws when the view runs. */
-export function viewOf<T>(form: Form<T>, selection: Selection): ListingView<Built<Buffer>> {
+export function viewOf<T>(form: Form<T>, selection: ConsulSelection): ListingView<Built<Buffer>> {
   return {
     key: `${form.name} ${JSON.stringify(selection)}`,
     isForLeader: !!selection.tags?.length && selectorOfTags(selection.tags).isForLeader,
@@ -239,14 +239,14 @@ export function viewOf<T>(form: Form<T>, selection: Selection): ListingView<Buil
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* encoding<T>(
   form: Form<T>,
-  selection: Selection,
+  selection: ConsulSelection,
   instances: readonly Instance[],
   origin: IndexOrigin,
   defaultEnvironment?: Environment,
 ): Sliced<Built<Buffer>> {
   const filter = selection.filter ? parseFilter(selection.filter, form.shape) : () => true;
   const summary = form.summarize?.();
-  const nodes = new Map<string, Entry>();
+  const nodes = new Map<string, CatalogEntry>();
   const parts: Buffer[] = [];
   const regions = new Set<string>();
   const elections = electionsAmong(instances);
@@ -313,7 +313,7 @@ function isAtNode(instance: Instance, nameOrAddress: string): boolean {
 }
 
 /** Shows a service of the caller at the caller's own node. Without agents, the address of the service decides. */
-function atOwnNode(entry: Entry | null, own: OwnNode | undefined): Entry | null {
+function atOwnNode(entry: CatalogEntry | null, own: OwnNode | undefined): CatalogEntry | null {
   if (!entry || !own) return entry;
   const { service, instance } = entry;
   const isOwn =
@@ -327,7 +327,7 @@ function atOwnNode(entry: Entry | null, own: OwnNode | undefined): Entry | null 
  */
 export function* findingNearest(
   instances: readonly Instance[],
-  fits: (instance: Instance) => Entry | null,
+  fits: (instance: Instance) => CatalogEntry | null,
 ): Sliced<readonly Instance[]> {
   const byService = new Map<string, Instance[]>();
   for (const instance of instances) {
@@ -347,7 +347,7 @@ export function* findingNearest(
 }
 
 /** A pair without a colon asks for an empty value. */
-function hasNodeMeta(entry: Entry, pairs: readonly string[]): boolean {
+function hasNodeMeta(entry: CatalogEntry, pairs: readonly string[]): boolean {
   const meta = nodeMetaOf(entry);
   return pairs.every((pair) => {
     const [key = '', ...value] = pair.split(':');
@@ -356,7 +356,7 @@ function hasNodeMeta(entry: Entry, pairs: readonly string[]): boolean {
 }
 
 /** Consul compares the names of services and nodes without regard to letter case. */
-export function hasNames(entry: Entry, { name, node, nodeMeta = [] }: Partial<Selection>): boolean {
+export function hasNames(entry: CatalogEntry, { name, node, nodeMeta = [] }: Partial<ConsulSelection>): boolean {
   const { service } = entry;
   if (nodeMeta.length > 0 && !hasNodeMeta(entry, nodeMeta)) return false;
   if (node !== undefined && nodeOf(service).name.toLowerCase() !== node.toLowerCase()) return false;

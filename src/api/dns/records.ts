@@ -9,7 +9,7 @@ import { isHosted } from '../../model/owners.ts';
 import { hasLeaderLabel } from '../../model/selector/selector.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
-import { findingTargets, hostForType, hostOf, type Target } from './targets.ts';
+import { type DnsTarget, findingTargets, hostForType, hostOf } from './targets.ts';
 
 /** The records of a name; `null` if the name does not exist. */
 export type Answers = readonly (NamelessAnswer | Alias)[] | null;
@@ -80,7 +80,7 @@ function textOf(key: string, value: string): Buffer[] {
   );
 }
 
-function* makingAddresses(targets: readonly Target[], type: string, domain: Domain): Sliced<Answers> {
+function* makingAddresses(targets: readonly DnsTarget[], type: string, domain: Domain): Sliced<Answers> {
   const hosts = [...new Set(targets.map((target) => hostForType(target, type)))];
   const answers: (NamelessAnswer | Alias)[] = [];
   const names: string[] = [];
@@ -108,7 +108,7 @@ export function answersOfAddress(address: string, type: string): readonly Namele
     : [];
 }
 
-function* makingServices(targets: readonly Target[], domain: Domain): Sliced<Answers> {
+function* makingServices(targets: readonly DnsTarget[], domain: Domain): Sliced<Answers> {
   const factor = targets.reduce((least, { weight }) => Math.min(least, maxWeight / weight), weightFactor);
   // Targets on one host share the record of its address, so that a response contains that record once.
   const hosts = new Map<string, NamedHost>();

@@ -23,7 +23,7 @@ import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/
 import { hostInRegion, parseHost, type ServiceName } from './names.ts';
 
 /** Where a name sends its clients. */
-export interface Target extends Endpoint {
+export interface DnsTarget extends Endpoint {
   /** The scale is that of an instance's weight, but the value can be 0 or above `maxWeight`. */
   readonly weight: number;
   /** The name of the node, if it has a host agent and `host` is its address. */
@@ -44,7 +44,7 @@ export function* findingTargets(
   name: ServiceName,
   datacenter: string,
   defaultEnvironment?: Environment,
-): Sliced<readonly Target[] | null> {
+): Sliced<readonly DnsTarget[] | null> {
   const elections = electionsAmong(all);
   const matcherFor = ({ conditions }: ServiceName) =>
     matcherOf(selectorOfName(conditions), { elections, defaultEnvironment });
@@ -52,7 +52,7 @@ export function* findingTargets(
   // With a default environment, a name can be empty although it has instances after the label of another environment.
   const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections });
   const instances = name.datacenter === nearestDatacenter ? yield* findingNearest(all, name, isSelected) : all;
-  const found = new Map<string, Target>();
+  const found = new Map<string, DnsTarget>();
   let best = never;
   let hasLongerName = false;
   for (const instance of instances) {
@@ -82,7 +82,7 @@ export function* findingTargets(
       port: endpoint.port,
       weight: weightOf(instance),
       node: nodeAt(instance, host),
-      tagged: shown.others.TaggedAddresses as Target['tagged'],
+      tagged: shown.others.TaggedAddresses as DnsTarget['tagged'],
     });
   }
   return found.size > 0 || hasLongerName ? [...found.values()] : null;
@@ -115,7 +115,7 @@ function choiceFor(instance: Instance, { onlyPassing }: ServiceName): Choice {
 }
 
 /** Returns the host of a target for a type of record. A tagged address supplies the IP version that the host lacks. */
-export function hostForType({ host, tagged }: Target, type: string): string {
+export function hostForType({ host, tagged }: DnsTarget, type: string): string {
   if (!tagged || (type !== 'A' && type !== 'AAAA')) return host;
   const version = type === 'A' ? 4 : 6;
   const other = hostOf(tagged[`lan_ipv${version}`]?.Address ?? '');

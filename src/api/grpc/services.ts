@@ -37,9 +37,9 @@ import {
   fromFilter,
   type GetServiceRequest,
   type ListServicesRequest,
-  type ReadRequest,
   toDependencyMessage,
   toQueryResponse,
+  type WireReadRequest,
 } from '../../wire/query-messages.ts';
 import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 import type { WhyRequest } from '../../wire/why-messages.ts';
@@ -156,11 +156,11 @@ export function registryMethods(pipeline: Pipeline): Translations {
       const result = await call.run(operations.capabilities, query, freshnessOf(request));
       return encodedPage(toQueryResponse(result), result.value, call);
     }),
-    GetDependencies: unary<ReadRequest>(operations.dependencies, async (request, call) => {
+    GetDependencies: unary<WireReadRequest>(operations.dependencies, async (request, call) => {
       const result = await call.run(operations.dependencies, undefined, freshnessOf(request));
       return encodedInSlices(dependencies, { ...result.value, ...toQueryResponse(result) }, toDependencyMessage, call);
     }),
-    GetOverview: unary<ReadRequest>(operations.overview, async (request, call) => {
+    GetOverview: unary<WireReadRequest>(operations.overview, async (request, call) => {
       const result = await call.run(operations.overview, undefined, freshnessOf(request));
       return encodedInSlices(overview, { ...result.value, ...toQueryResponse(result) }, (problem) => problem, call);
     }),
@@ -184,7 +184,7 @@ export const clusterMethods: Translations = {
   ),
 };
 
-function freshnessOf({ consistency, after_revision: index, wait }: ReadRequest): Freshness {
+function freshnessOf({ consistency, after_revision: index, wait }: WireReadRequest): Freshness {
   const longPoll = parseLongPoll({ index, wait: wait === undefined ? undefined : `${Math.round(wait * 1_000)}ms` });
   return { consistency: parseConsistency(consistency), longPoll: longPoll ?? undefined };
 }

@@ -3,7 +3,7 @@ import { RegistryError } from '../../model/errors.ts';
 import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';
 import { type DiscoveryRequest, XdsMessages } from '../xds/messages.ts';
-import { Reports } from '../xds/reports.ts';
+import { XdsProblemLog } from '../xds/reports.ts';
 import { serveXds, type XdsTransport } from '../xds/stream.ts';
 import { type Exchange, methodsOf } from './calls.ts';
 import type { Methods } from './protocol/grpc-server.ts';
@@ -17,7 +17,7 @@ const requestBytes = 128 * 1024;
 export function xdsMethods(pipeline: Pipeline): Methods {
   const { logger, metrics, compat, xdsClientRejected: rejected } = pipeline.services;
   const datacenter = compat?.datacenter ?? '';
-  const shared = { messages: new XdsMessages(), reports: new Reports(logger), metrics, datacenter, rejected };
+  const shared = { messages: new XdsMessages(), reports: new XdsProblemLog(logger), metrics, datacenter, rejected };
   const service: ServiceDefinition = {
     StreamAggregatedResources: {
       path: `/${xdsPackage}.AggregatedDiscoveryService/StreamAggregatedResources`,

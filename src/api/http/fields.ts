@@ -4,7 +4,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { parseWith } from '../../model/validation/validation.ts';
 import type { ElementJson } from '../encoding.ts';
 import { recordsJson } from '../record-json.ts';
-import { type Field, fieldNames, fieldsSchema } from '../rest/contract/record-fields.ts';
+import { fieldNames, fieldsSchema, type RecordField } from '../rest/contract/record-fields.ts';
 import { elementJson } from './sliced-json.ts';
 
 const list = z.string();
@@ -14,7 +14,7 @@ const list = z.string();
  * @returns the fields in the order of a record, or `null` for all fields if the parameter is absent
  * @throws RegistryError `invalid_parameter`
  */
-export function parseFields(raw: Raw): readonly Field[] | null {
+export function parseFields(raw: Raw): readonly RecordField[] | null {
   const text = optional(raw, 'fields', list);
   if (text === undefined) return null;
   const names = new Set(text.split(',').map((name) => name.trim()));
@@ -27,7 +27,7 @@ export function parseFields(raw: Raw): readonly Field[] | null {
  * Returns an encoder that writes only these fields of each record.
  * @param fields the result of `parseFields`
  */
-export function jsonWith(fields: readonly Field[] | null): ElementJson<InstanceRecord> {
+export function jsonWith(fields: readonly RecordField[] | null): ElementJson<InstanceRecord> {
   if (fields === null) return recordsJson;
   return elementJson((record) => JSON.stringify(Object.fromEntries(fields.map((name) => [name, record[name]]))));
 }

@@ -3,7 +3,7 @@ import type { Eventually } from '../../base/eventually.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { HostCheck } from '../access/host-check.ts';
 import type { Call } from '../call.ts';
-import type { Endpoint } from '../rest/contract/endpoint.ts';
+import type { ApiEndpoint } from '../rest/contract/endpoint.ts';
 
 /** The parts of a request that routes use. Fastify and the fast path both provide them. */
 export interface RestRequest {
@@ -45,16 +45,16 @@ export interface ServedRoute {
 }
 
 /** The properties of an endpoint that the server needs. A path that ends with `*` matches any remainder. */
-export interface EndpointSpec extends Pick<Endpoint, 'operation' | 'isFrequent' | 'method' | 'path' | 'prefixes'> {
+export interface EndpointSpec extends Pick<ApiEndpoint, 'operation' | 'isFrequent' | 'method' | 'path' | 'prefixes'> {
   readonly query?: readonly string[];
 }
 
 /** A route that the OpenAPI document describes. */
 export interface Route extends ServedRoute {
-  readonly endpoint: Endpoint;
+  readonly endpoint: ApiEndpoint;
 }
 
-export function route(endpoint: Endpoint, handle: Route['handle']): Route {
+export function route(endpoint: ApiEndpoint, handle: Route['handle']): Route {
   return { endpoint, handle };
 }
 

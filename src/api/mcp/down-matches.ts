@@ -13,8 +13,8 @@ import { searchedTextOf } from '../../search/searched-text.ts';
 import { fitOf, weightedTermsOf } from '../../search/terms.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService } from './lookups.ts';
-import type { Reader } from './reader.ts';
-import { cut, cutName, failingCheckOf, type Result } from './results.ts';
+import type { McpReader } from './reader.ts';
+import { cut, cutName, failingCheckOf, type ToolOutput } from './results.ts';
 
 /** These limits keep a search cheap during a large outage. */
 const maxReadsPerStatus = 5;
@@ -28,10 +28,10 @@ const minShareOfBestFit = 0.6;
  * @param running the result of the search for the same query
  */
 export async function downMatches(
-  reader: Reader,
+  reader: McpReader,
   { task, limit, ...filter }: CapabilityQuery,
   running: readonly InstanceRecord[],
-): Promise<Result[]> {
+): Promise<ToolOutput[]> {
   const removals = await latestRemovals(reader, filter);
   const candidates = new Map<string, WatchedRecord>([
     ...[...removals].map(([name, { record }]) => [name, record] as const),
@@ -42,7 +42,7 @@ export async function downMatches(
   if (candidates.size === 0) return [];
 
   const fitting = await processScheduler.inSlices(ranking(task, candidates.values(), running), reader);
-  const matches: Result[] = [];
+  const matches: ToolOutput[] = [];
   for (const record of fitting.slice(0, maxLookups)) {
     const up = await reader.run(operations.list, { ...filter, services: [record.name], status: 'up', limit: 1 });
     if (up.value.total > 0) continue;

@@ -12,7 +12,7 @@ import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ServiceSummary } from '../../model/service.ts';
 import { maxIdCharacters } from '../../model/validation/registration-schemas.ts';
 import { operations } from '../operations.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 
 const maxRecordsPerRead = 200;
 const recordsPerService = 10;
@@ -22,7 +22,7 @@ const lastId = 'z'.repeat(maxIdCharacters);
 
 /** Returns the first matching instance of each service, without reading all instances of large services. */
 export async function oneOfEachService(
-  reader: Reader,
+  reader: McpReader,
   filter: InstanceFilter,
   maxReads = Number.POSITIVE_INFINITY,
 ): Promise<Map<string, InstanceRecord>> {
@@ -43,7 +43,7 @@ export async function oneOfEachService(
 }
 
 /** Returns the latest removal of each service, as far as one page of the history has it. */
-export async function latestRemovals(reader: Reader, filter: InstanceFilter): Promise<Map<string, PastChange>> {
+export async function latestRemovals(reader: McpReader, filter: InstanceFilter): Promise<Map<string, PastChange>> {
   if (filter.services?.length === 0) return new Map();
   const query = { ...filter, types: ['deregistered', 'expired'], grouped: true, limit: maxRecordsPerRead } as const;
   const { changes } = (await reader.run(operations.history, query)).value;
@@ -51,14 +51,20 @@ export async function latestRemovals(reader: Reader, filter: InstanceFilter): Pr
 }
 
 /** Returns the summaries of those of the services that have instances. */
-export async function summariesOf(reader: Reader, services: readonly string[]): Promise<Map<string, ServiceSummary>> {
+export async function summariesOf(
+  reader: McpReader,
+  services: readonly string[],
+): Promise<Map<string, ServiceSummary>> {
   if (services.length === 0) return new Map();
   const { value } = await reader.run(operations.catalog, { services });
   return new Map(value.services.map((summary) => [summary.name, summary]));
 }
 
 /** Returns the owners of services, separated by commas. A service without instances has the owner of its last instance. */
-export async function ownersOf(reader: Reader, services: readonly string[]): Promise<Map<string, string | undefined>> {
+export async function ownersOf(
+  reader: McpReader,
+  services: readonly string[],
+): Promise<Map<string, string | undefined>> {
   const summaries = await summariesOf(reader, services);
   const absent = services.filter((name) => !summaries.has(name));
   const removals = await unlessUnavailable(latestRemovals(reader, { services: absent }));
@@ -68,7 +74,7 @@ export async function ownersOf(reader: Reader, services: readonly string[]): Pro
 }
 
 /** Returns the registered service that a mistyped name most likely means, or `undefined` if the name is registered. */
-export async function similarService(reader: Reader, name: string): Promise<string | undefined> {
+export async function similarService(reader: McpReader, name: string): Promise<string | undefined> {
   // The first read reaches every part of a large catalog, and the second read finds a mistake in the first letter.
   for (const prefix of [name.charAt(0), undefined]) {
     const { services } = (await reader.run(operations.catalog, { name: prefix, limit: maxRecordsPerRead })).value;
@@ -79,7 +85,11 @@ export async function similarService(reader: Reader, name: string): Promise<stri
   return undefined;
 }
 
-export async function notRegistered(reader: Reader, name: string, filter: InstanceFilter = {}): Promise<RegistryError> {
+export async function notRegistered(
+  reader: McpReader,
+  name: string,
+  filter: InstanceFilter = {},
+): Promise<RegistryError> {
   return new RegistryError(
     'service_not_found',
     `No instance of service '${name}' is registered${regionsPhraseOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,

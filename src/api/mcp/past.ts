@@ -6,12 +6,12 @@ import type { Explanation } from '../../model/causes/explanation.ts';
 import { drainedNodeOf } from '../../model/drains/drained-node.ts';
 import type { PastChange } from '../../model/history.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
-import { cut, cutName, failingCheckOf, listOf, type Result } from './results.ts';
+import { cut, cutName, failingCheckOf, listOf, type ToolOutput } from './results.ts';
 
 /** The registry's own sentences quote texts of clients, so they are cleaned too. This limit leaves them whole. */
 const maxSentenceCharacters = 2_000;
 
-export function changeOf(change: PastChange): Result {
+export function changeOf(change: PastChange): ToolOutput {
   const { at, type, record, before, instances, actor, reason } = change;
   const keys = changedKeysOf(change);
   return {
@@ -47,12 +47,12 @@ function changedKeysOf({ record, before }: PastChange): string[] {
   });
 }
 
-export function clusterEventOf({ at, since, type, member, text }: ClusterEvent): Result {
+export function clusterEventOf({ at, since, type, member, text }: ClusterEvent): ToolOutput {
   return { at, since, type, member, text: cut(text, maxSentenceCharacters) };
 }
 
 /** The summary states the current facts, so their list is omitted. */
-export function explanationOf({ current_facts: _, ...explanation }: Explanation): Result {
+export function explanationOf({ current_facts: _, ...explanation }: Explanation): ToolOutput {
   return {
     ...explanation,
     summary: cut(explanation.summary, 2 * maxSentenceCharacters),

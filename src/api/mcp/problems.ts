@@ -4,8 +4,8 @@ import type { Consistency } from '../../model/service.ts';
 import { servingOf } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
-import type { Reader } from './reader.ts';
-import { cut, cutName, maxItems, type Result } from './results.ts';
+import type { McpReader } from './reader.ts';
+import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
 
 const maxNoteCharacters = 600;
@@ -17,7 +17,7 @@ const maxFactsOfKind = 2;
  * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
  * @param consistency `stale` lets a member without a leader report what it knew last
  */
-export async function readProblems(reader: Reader, consistency: Consistency): Promise<Result> {
+export async function readProblems(reader: McpReader, consistency: Consistency): Promise<ToolOutput> {
   const { value } = await reader.run(operations.overview, undefined, { consistency });
   const problems = value.problems.slice(0, maxItems);
   const names = problems.map(({ service }) => service);
@@ -46,7 +46,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
   };
 }
 
-function problemOf(problem: Problem, owner: string | undefined): Result {
+function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
   const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
   const omitted = dependents_total - dependents.length;
   const advice = problem.facts?.find(({ kind }) => kind === 'advice')?.text;

@@ -2,7 +2,7 @@ import type { RegistryError } from '../../model/errors.ts';
 import type { Call } from '../call.ts';
 
 /** How MCP reads the registry: through the call of a request in a member, and through a client in `chora-manifest mcp`. */
-export interface Reader extends Pick<Call, 'run' | 'signal' | 'client'> {
+export interface McpReader extends Pick<Call, 'run' | 'signal' | 'client'> {
   /** Returns the error that the agent may see, without internal details. */
   explain(thrown: unknown): RegistryError;
 }

@@ -7,10 +7,10 @@ import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { operations } from '../operations.ts';
-import type { Reader } from './reader.ts';
-import { listOf, maxItems, type Result } from './results.ts';
+import type { McpReader } from './reader.ts';
+import { listOf, maxItems, type ToolOutput } from './results.ts';
 
-export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>): Result {
+export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>): ToolOutput {
   return copy_age === undefined ? {} : { copy_age_seconds: Math.round(copy_age) };
 }
 
@@ -18,7 +18,11 @@ export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>)
  * Names the other regions in which a matching instance of a service is up, the nearest region first.
  * @returns `undefined` if there is no such region, or if the lookup already covered all regions
  */
-export async function otherRegions(reader: Reader, name: string, asked: InstanceFilter): Promise<Result | undefined> {
+export async function otherRegions(
+  reader: McpReader,
+  name: string,
+  asked: InstanceFilter,
+): Promise<ToolOutput | undefined> {
   if (datacenterOf(asked) === allDatacenters) return undefined;
   const copies = await upAnywhere(reader, name, asked);
   const counts = new Map<string, number>();
@@ -34,7 +38,7 @@ export async function otherRegions(reader: Reader, name: string, asked: Instance
 }
 
 /** Tells an agent where else to look, because the search by task covers only the local region. */
-export async function unsearchedRegions(reader: Reader): Promise<Result | undefined> {
+export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput | undefined> {
   const nearestFirst = (await sourcesIfKnown(reader))
     .filter(({ remote, instances }) => remote && instances > 0)
     .sort((one, other) => (one.distance ?? 0) - (other.distance ?? 0));
@@ -46,7 +50,7 @@ export async function unsearchedRegions(reader: Reader): Promise<Result | undefi
 }
 
 /** Returns no sources if the registry is busy, or runs a release without them. */
-async function sourcesIfKnown(reader: Reader): Promise<readonly SourceRecord[]> {
+async function sourcesIfKnown(reader: McpReader): Promise<readonly SourceRecord[]> {
   try {
     return (await reader.run(operations.sources, undefined, { consistency: 'stale' })).value;
   } catch (error) {
@@ -56,7 +60,7 @@ async function sourcesIfKnown(reader: Reader): Promise<readonly SourceRecord[]> 
 }
 
 /** The read only adds to a result, so it may fail: the registry can be busy, or run a release without regions. */
-async function upAnywhere(reader: Reader, name: string, asked: InstanceFilter): Promise<readonly InstanceRecord[]> {
+async function upAnywhere(reader: McpReader, name: string, asked: InstanceFilter): Promise<readonly InstanceRecord[]> {
   const filter = { ...asked, datacenter: allDatacenters } as const;
   try {
     return (await reader.run(operations.instances, { name, filter })).value.filter(isTakenAsUp);

@@ -12,7 +12,7 @@ import { descriptionIn } from '../../search/description.ts';
 import { toolCountIn, toolsIn } from '../../search/listed-tools.ts';
 import { fitOf, weightedTermsOf } from '../../search/terms.ts';
 
-export type Result = Record<string, unknown>;
+export type ToolOutput = Record<string, unknown>;
 
 const maxTextCharacters = 300;
 const maxNameCharacters = 128;
@@ -28,12 +28,12 @@ export const cut = (text = '', most = maxTextCharacters) => shortLine(text, most
 export const cutName = (name: string | undefined) => cut(name, maxNameCharacters);
 
 /** Returns a field with the first items. If there are more, the field `<field>_omitted` counts them. */
-export function listOf<T>(field: string, items: readonly T[], show: (item: T) => unknown, most = maxItems): Result {
+export function listOf<T>(field: string, items: readonly T[], show: (item: T) => unknown, most = maxItems): ToolOutput {
   const omitted = items.length - most;
   return { [field]: items.slice(0, most).map(show), ...(omitted > 0 && { [`${field}_omitted`]: omitted }) };
 }
 
-function toolOf({ name, description }: McpTool): Result {
+function toolOf({ name, description }: McpTool): ToolOutput {
   return { name: cutName(name), description: cut(description) };
 }
 
@@ -41,7 +41,7 @@ export function failingCheckOf({ checks }: Pick<WatchedRecord, 'checks'>): strin
   return cut(checks?.find((check) => check.status === 'critical')?.output);
 }
 
-export function instanceOf(record: InstanceRecord): Result {
+export function instanceOf(record: InstanceRecord): ToolOutput {
   const { id, version, status, draining, candidate, leader, interfaces, metadata, checks, source, datacenter } = record;
   const addresses = Object.entries(interfaces).slice(0, maxItems);
   return {
@@ -81,12 +81,12 @@ function rankedTools(metadata: Metadata, text: string): (McpTool & { readonly sc
 }
 
 /** `tools_omitted` counts all tools of the service that the result lacks, including those that the registry did not store. */
-function toolFields(metadata: Metadata, shown: readonly McpTool[]): Result {
+function toolFields(metadata: Metadata, shown: readonly McpTool[]): ToolOutput {
   const omitted = toolCountIn(metadata) - shown.length;
   return { tools: shown.map(toolOf), ...(omitted > 0 && { tools_omitted: omitted }) };
 }
 
-function toolPage(metadata: Metadata, { tool_search, skip_tools = 0 }: ToolQuery): Result {
+function toolPage(metadata: Metadata, { tool_search, skip_tools = 0 }: ToolQuery): ToolOutput {
   const stored = toolsIn(metadata);
   const matching = tool_search ? rankedTools(metadata, tool_search).filter(({ score }) => score > 0) : stored;
   const end = skip_tools + maxItems;
@@ -101,7 +101,7 @@ function toolPage(metadata: Metadata, { tool_search, skip_tools = 0 }: ToolQuery
   };
 }
 
-export function matchOf(record: InstanceRecord, task: string): Result {
+export function matchOf(record: InstanceRecord, task: string): ToolOutput {
   return {
     service: record.name,
     description: cut(descriptionIn(record.metadata)),
@@ -112,7 +112,7 @@ export function matchOf(record: InstanceRecord, task: string): Result {
 }
 
 /** Counts the instances of each version, with the newest version first. The counts show how far a rollout has come. */
-export function versionsOf(instances: readonly InstanceRecord[]): Result {
+export function versionsOf(instances: readonly InstanceRecord[]): ToolOutput {
   const counts = new Map<string, { instances: number; instances_up: number }>();
   for (const instance of instances) {
     const { version } = instance;
@@ -130,7 +130,7 @@ export function versionsOf(instances: readonly InstanceRecord[]): Result {
  * The service's leaders come first. Instances that are not up get up to half of the places, so that many healthy
  * instances cannot hide them.
  */
-function instanceFields(instances: readonly InstanceRecord[]): Result {
+function instanceFields(instances: readonly InstanceRecord[]): ToolOutput {
   const leadersFirst = [...instances.filter(({ leader }) => leader), ...instances.filter(({ leader }) => !leader)];
   const up = leadersFirst.filter(isServing);
   const failing = leadersFirst.filter((each) => !isServing(each));
@@ -140,7 +140,7 @@ function instanceFields(instances: readonly InstanceRecord[]): Result {
 }
 
 /** @param instances sorted with the healthy instances first */
-export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord[]], toolQuery: ToolQuery): Result {
+export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord[]], toolQuery: ToolQuery): ToolOutput {
   const { name, metadata } = instances.find((each) => isTakenAsUp(each) && each.metadata.mcp_tools) ?? instances[0];
   return {
     service: name,

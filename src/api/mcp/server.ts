@@ -10,9 +10,9 @@ import { version } from '../../base/runtime/version.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { parseCatalogQuery } from '../../model/queries/queries.ts';
 import { operations } from '../operations.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 import { serviceIn, uriOf } from './resources.ts';
-import type { Result } from './results.ts';
+import type { ToolOutput } from './results.ts';
 import { readService, tools } from './tools.ts';
 
 const instructions =
@@ -21,7 +21,7 @@ const instructions =
 const mimeType = 'application/json';
 
 /** The client that a server is made for. */
-export interface Peer {
+export interface McpPeer {
   /** `legacy` is the SDK's name for the revisions before 2026. */
   readonly era: 'legacy' | 'modern';
   /** Whether the transport has a way to send notifications. */
@@ -44,7 +44,7 @@ class LegacyServer extends Server {
  * Creates the MCP server for one request over HTTP, or for one client on standard input.
  * @param readerFor gets the signal with which the client cancels a request
  */
-export function createServer(readerFor: (signal: AbortSignal) => Reader, { era, canNotify }: Peer): Server {
+export function createServer(readerFor: (signal: AbortSignal) => McpReader, { era, canNotify }: McpPeer): Server {
   const capabilities = { tools: {}, resources: { subscribe: canNotify, listChanged: canNotify } };
   const identity = { name: 'chora-manifest', title: 'Manifest', version };
   const server = new (era === 'legacy' ? LegacyServer : Server)(identity, { capabilities, instructions });
@@ -102,7 +102,7 @@ function refuseCursor(cursor: string | undefined): void {
   if (cursor) throw new ProtocolError(ProtocolErrorCode.InvalidParams, 'This list has only one page. Omit the cursor.');
 }
 
-function toolResult(result: Result): CallToolResult {
+function toolResult(result: ToolOutput): CallToolResult {
   return { content: [{ type: 'text', text: JSON.stringify(result) }], structuredContent: result };
 }
 

@@ -11,9 +11,9 @@ import { serves, type Verdict } from '../../model/verdict.ts';
 import { descriptionIn } from '../../search/description.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService, summariesOf } from './lookups.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 import { copyAgeOf } from './regions.ts';
-import { cut, cutName, maxItems, type Result } from './results.ts';
+import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
 
 export const servicesPerPage = 200;
@@ -44,7 +44,7 @@ interface Row {
   readonly copyAge?: number | undefined;
 }
 
-export async function listServices(reader: Reader, asked: ServiceListQuery): Promise<Result> {
+export async function listServices(reader: McpReader, asked: ServiceListQuery): Promise<ToolOutput> {
   const query = (await namesOwnRegion(reader, asked)) ? { ...asked, datacenter: localDatacenter } : asked;
   const rows: Row[] = [];
   // One row more than a page shows whether there is a next page.
@@ -66,7 +66,7 @@ export async function listServices(reader: Reader, asked: ServiceListQuery): Pro
 }
 
 /** Returns whether the query calls the local region by its name. Only a read of another region has a `copy_age`. */
-async function namesOwnRegion(reader: Reader, query: ServiceListQuery): Promise<boolean> {
+async function namesOwnRegion(reader: McpReader, query: ServiceListQuery): Promise<boolean> {
   const region = regionOf(query);
   if (!region.datacenter) return false;
   return (await reader.run(operations.catalog, { ...region, limit: 1 })).copy_age === undefined;
@@ -76,7 +76,7 @@ function regionOf({ datacenter = localDatacenter }: ServiceListQuery): Pick<Cata
   return datacenter === localDatacenter ? {} : { datacenter };
 }
 
-async function* rowsOf(reader: Reader, query: ServiceListQuery): AsyncGenerator<Row> {
+async function* rowsOf(reader: McpReader, query: ServiceListQuery): AsyncGenerator<Row> {
   // The registry knows only the problems of its own region.
   if (regionOf(query).datacenter) return yield* otherRows(reader, query, new Map());
   const { problems } = (await reader.run(operations.overview, undefined)).value;
@@ -95,7 +95,7 @@ async function* rowsOf(reader: Reader, query: ServiceListQuery): AsyncGenerator<
 }
 
 /** Returns the rows of those of the services that have the owner. It includes services without instances. */
-async function rowsOfOwner(reader: Reader, services: readonly string[], owner: string | undefined): Promise<Row[]> {
+async function rowsOfOwner(reader: McpReader, services: readonly string[], owner: string | undefined): Promise<Row[]> {
   const summaries = await summariesOf(reader, services);
   const removals = await latestRemovals(reader, { services: services.filter((name) => !summaries.has(name)) });
   return services.flatMap((service): Row | [] => {
@@ -107,7 +107,7 @@ async function rowsOfOwner(reader: Reader, services: readonly string[], owner: s
 }
 
 async function* otherRows(
-  reader: Reader,
+  reader: McpReader,
   query: ServiceListQuery,
   problems: ReadonlyMap<string, unknown>,
 ): AsyncGenerator<Row> {
@@ -133,7 +133,7 @@ function hasStatus(row: Row, { status }: ServiceListQuery): boolean {
 }
 
 /** An agent often knows a team only as "payments", while the registrations say "team-payments". */
-async function ownerHint(reader: Reader, owner: string): Promise<Result> {
+async function ownerHint(reader: McpReader, owner: string): Promise<ToolOutput> {
   const { value: hits } = await reader.run(operations.search, { text: owner, limit: 100 });
   const similar = hits.filter(({ kind, match }) => kind === 'owner' && match !== owner).slice(0, maxItems);
   return {

@@ -5,9 +5,9 @@ import { errorText } from '../../base/text/error-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 import { ResourceUpdates, subscriptionIn, withServedResources } from './resources.ts';
-import { createServer, type Peer, serviceOfResource } from './server.ts';
+import { createServer, type McpPeer, serviceOfResource } from './server.ts';
 
 type Client = RegistryService & ClusterService & Pick<Services, 'sources'>;
 
@@ -22,7 +22,7 @@ export function serveAgent(client: Client, onerror: (error: Error) => void): Pro
     await (uri === null ? server?.sendResourceListChanged() : server?.sendResourceUpdated({ uri }))?.catch(onerror);
   });
   const transport = new StdioServerTransport();
-  const connect = ({ era }: Pick<Peer, 'era'>): Server => {
+  const connect = ({ era }: Pick<McpPeer, 'era'>): Server => {
     server = createServer((signal) => readerOf(client, signal), { era, canNotify: true });
     server.setRequestHandler('resources/subscribe', ({ params }) => {
       services.add(serviceOfResource(params.uri));
@@ -74,7 +74,7 @@ async function follow(
 }
 
 /** The members check rights and limits, and the reads of MCP need only the registry, the cluster and the sources. */
-function readerOf(client: Client, signal: AbortSignal): Reader {
+function readerOf(client: Client, signal: AbortSignal): McpReader {
   const services: Pick<Services, 'registry' | 'cluster' | 'sources'> = {
     registry: client,
     cluster: client,

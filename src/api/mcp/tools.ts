@@ -17,9 +17,9 @@ import { downMatches } from './down-matches.ts';
 import { notRegistered, ownersOf, summariesOf, unlessUnavailable } from './lookups.ts';
 import { changeOf, clusterEventOf, explanationOf } from './past.ts';
 import { readProblems } from './problems.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 import { copyAgeOf, otherRegions, unsearchedRegions } from './regions.ts';
-import { cutName, listOf, matchOf, maxItems, type Result, serviceOf, type ToolQuery } from './results.ts';
+import { cutName, listOf, matchOf, maxItems, serviceOf, type ToolOutput, type ToolQuery } from './results.ts';
 import { listedStatuses, listServices, servicesPerPage } from './service-list.ts';
 import { verdictBeside } from './verdicts.ts';
 import { waitFor } from './waiting.ts';
@@ -27,7 +27,7 @@ import { waitFor } from './waiting.ts';
 export interface AgentTool {
   readonly definition: Tool;
   /** @throws RegistryError that says what to try next */
-  call(reader: Reader, input: Readonly<Record<string, unknown>>): Promise<Result>;
+  call(reader: McpReader, input: Readonly<Record<string, unknown>>): Promise<ToolOutput>;
 }
 
 /** MCP clients give up on a call after a minute, so `wait_for` returns earlier. */
@@ -48,7 +48,7 @@ function tool<Shape extends z.ZodRawShape>(
   name: string,
   description: string,
   shape: Shape,
-  run: (reader: Reader, input: z.output<z.ZodObject<Shape>>) => Promise<Result>,
+  run: (reader: McpReader, input: z.output<z.ZodObject<Shape>>) => Promise<ToolOutput>,
 ): AgentTool {
   const schema = z.strictObject(shape);
   const { $schema: _, ...inputSchema } = z.toJSONSchema(schema, { io: 'input' });
@@ -245,10 +245,10 @@ export const tools: readonly AgentTool[] = [
 
 /** @throws RegistryError `service_not_found` */
 export async function readService(
-  reader: Reader,
+  reader: McpReader,
   name: string,
   { datacenter, ...toolQuery }: ToolQuery & Pick<InstanceFilter, 'datacenter'> = {},
-): Promise<Result> {
+): Promise<ToolOutput> {
   const filter = datacenter === undefined ? {} : { datacenter };
   const found = await reader.run(operations.instances, { name, filter });
   const [first, ...others] = found.value;
@@ -270,7 +270,7 @@ export async function readService(
 }
 
 /** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
-async function readDependencies(reader: Reader, name: string): Promise<Result> {
+async function readDependencies(reader: McpReader, name: string): Promise<ToolOutput> {
   const { value: graph } = await reader.run(operations.dependencies, undefined);
   const related = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
   const own = graph.services.find((each) => each.name === name)?.verdict;

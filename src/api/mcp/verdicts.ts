@@ -1,6 +1,6 @@
 import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import { countText, failingCallsOf, type Verdict, verdictText } from '../../model/verdict.ts';
-import { cut, type Result } from './results.ts';
+import { cut, type ToolOutput } from './results.ts';
 
 const maxCallCharacters = 600;
 
@@ -8,7 +8,7 @@ const maxCallCharacters = 600;
  * Returns the fields `verdict`, `min_up`, `shortage` and `failing_calls` of a result. `verdict` is omitted if `status` has the same word, because agents
  * pay for each token.
  */
-export function verdictBeside(status: string, verdict: Verdict | undefined, service: CountedService = {}): Result {
+export function verdictBeside(status: string, verdict: Verdict | undefined, service: CountedService = {}): ToolOutput {
   const text = failedNodesText(service) ?? (verdict && verdictText(verdict));
   const shortage = verdict && countText(verdict);
   const calls = failingCallsOf(verdict)

@@ -9,14 +9,14 @@ import { isPreRelease } from '../../search/rank.ts';
 import { operations } from '../operations.ts';
 import { stopping } from '../stopping.ts';
 import { similarService } from './lookups.ts';
-import type { Reader } from './reader.ts';
+import type { McpReader } from './reader.ts';
 import { copyAgeOf, otherRegions } from './regions.ts';
-import { instanceOf, type Result, versionsOf } from './results.ts';
+import { instanceOf, type ToolOutput, versionsOf } from './results.ts';
 
 type Wanted = Pick<InstanceFilter, 'version' | 'environment' | 'datacenter'>;
 
 /** Returns the result of `wait_for`: an instance as soon as one is up, or what is registered when the time is over. */
-export async function waitFor(reader: Reader, name: string, wanted: Wanted, timeoutMs: number): Promise<Result> {
+export async function waitFor(reader: McpReader, name: string, wanted: Wanted, timeoutMs: number): Promise<ToolOutput> {
   const chosen = await instanceThatIsUp(reader, name, wanted, timeoutMs);
   // The counts must describe the region that `nearest` has chosen with the filters of the wait.
   const isChosenRegion = chosen && wanted.datacenter === nearestDatacenter;
@@ -36,7 +36,7 @@ export async function waitFor(reader: Reader, name: string, wanted: Wanted, time
 }
 
 async function instanceThatIsUp(
-  reader: Reader,
+  reader: McpReader,
   name: string,
   wanted: Wanted,
   timeoutMs: number,

@@ -9,7 +9,7 @@ import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
-import { renderingServices, type ServiceReport } from './service-metrics.ts';
+import { renderingServices, type ScrapedStates } from './service-metrics.ts';
 import { addSourceGauges } from './source-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
 import { addVerdictGauges } from './verdict-gauges.ts';
@@ -174,7 +174,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   }
 
   /** Adds the metrics of services and nodes, which have their own path. Concurrent scrapes share one rendering. */
-  watchServiceStates(registry: { serviceStates(): Promise<ServiceReport | null> }): void {
+  watchServiceStates(registry: { serviceStates(): Promise<ScrapedStates | null> }): void {
     this.#servicesRendering = new SharedWork(
       async () => processScheduler.inSlices(renderingServices(await registry.serviceStates())),
       () => processScheduler.end(),

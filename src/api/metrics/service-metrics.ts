@@ -8,7 +8,7 @@ import type { ServiceState, ServiceStates } from '../../model/overview.ts';
 
 const charactersPerPiece = 64 * 1024;
 
-export interface ServiceReport extends ServiceStates {
+export interface ScrapedStates extends ServiceStates {
   /** The time since this member last knew that it had all changes of the cluster. */
   readonly ageMs: number;
 }
@@ -18,7 +18,7 @@ interface Gauge {
   readonly labelNames: readonly string[];
   readonly help: string;
   /** Yields the text after the name for each series, and `null` for each service or node that has no series. */
-  series(report: ServiceReport): Iterable<string | null>;
+  series(report: ScrapedStates): Iterable<string | null>;
 }
 
 export const serviceGauges: readonly Gauge[] = [
@@ -78,7 +78,7 @@ export const serviceGauges: readonly Gauge[] = [
  * Returns the text in pieces, so that no step copies the whole text.
  * @param report `null` if the member has no state yet, and the gauges then have no series
  */
-export function* renderingServices(report: ServiceReport | null): Sliced<readonly Buffer[]> {
+export function* renderingServices(report: ScrapedStates | null): Sliced<readonly Buffer[]> {
   const pieces: Buffer[] = [];
   let text = '';
   for (const { name, help, series } of serviceGauges) {

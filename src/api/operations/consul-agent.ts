@@ -1,6 +1,6 @@
 import { unknown } from '../../consul/agent-api.ts';
 import { copyView } from '../../consul/copy-view.ts';
-import { type CheckDefinition, type ServiceDefinition, withChecks } from '../../consul/definitions.ts';
+import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../consul/definitions.ts';
 import { isRegisteredAs, toHostedRegistration } from '../../consul/hosted-registration.ts';
 import { toDefinition, toRegistration } from '../../consul/mapping.ts';
 import { nodeView } from '../../consul/node-view.ts';
@@ -26,7 +26,7 @@ import type { Permissions, Services } from '../operation-context.ts';
 /** How often a write is tried while other writes change the same instance. */
 export const maxAttempts = 10;
 
-type Change = (service: ServiceDefinition) => ServiceDefinition;
+type Change = (service: ConsulDefinition) => ConsulDefinition;
 
 /** Carries out the writes of one client of Consul's API. The client's ids find only the instances of its own agent. */
 export class ConsulAgent {
@@ -51,7 +51,7 @@ export class ConsulAgent {
    * @param keepsChecks whether checks of the earlier registration stay if the new one does not have them
    * @param complete adds what the service gets from its external node
    */
-  register(service: ServiceDefinition, keepsChecks: boolean, complete: Change = (each) => each): Promise<void> {
+  register(service: ConsulDefinition, keepsChecks: boolean, complete: Change = (each) => each): Promise<void> {
     // An instance can have only one TTL check. If an earlier TTL check with another id stayed, every registration would fail.
     const isReplaced = ({ check }: CheckDefinition) =>
       check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
@@ -234,7 +234,7 @@ export class ConsulAgent {
   async #change(
     kind: 'service' | 'check',
     id: string,
-    change: (before: ServiceDefinition | null) => ServiceDefinition | null,
+    change: (before: ConsulDefinition | null) => ConsulDefinition | null,
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id);
@@ -263,7 +263,7 @@ export class ConsulAgent {
   }
 
   /** Refuses a check id that another instance of the agent has. Otherwise the updates of that check would reach the wrong instance. */
-  async #refuseTakenIds({ id: serviceId, checks }: ServiceDefinition, before: Instance | undefined): Promise<void> {
+  async #refuseTakenIds({ id: serviceId, checks }: ConsulDefinition, before: Instance | undefined): Promise<void> {
     const added = checks.filter(({ check }) => !before?.registration.checks?.some(({ id }) => id === check.id));
     const refuse = async ({ check: { id } }: CheckDefinition) => {
       const owner = (await this.#find('check', id))?.registration.compat?.consul.id;

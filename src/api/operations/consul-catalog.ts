@@ -1,7 +1,7 @@
 import { slice } from '../../base/slices.ts';
 import { unknown } from '../../consul/agent-api.ts';
 import type { CatalogRegistration } from '../../consul/catalog-requests.ts';
-import { type CheckDefinition, type ServiceDefinition, withChecks } from '../../consul/definitions.ts';
+import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../consul/definitions.ts';
 import {
   atNode,
   type ExternalNode,
@@ -131,7 +131,7 @@ export class ConsulCatalog {
     { name, address }: ExternalNode,
     node: ExternalNode | undefined,
   ): Promise<void> {
-    const placed = (each: ServiceDefinition): ServiceDefinition => (node ? atNode(each, node) : each);
+    const placed = (each: ConsulDefinition): ConsulDefinition => (node ? atNode(each, node) : each);
     if (check) {
       const { serviceId, definition } = check;
       const isListed = await this.#agent.update(serviceId, (each) => placed(withChecks(each, [definition])));
@@ -238,7 +238,7 @@ function registrationsOf(instances: readonly Instance[]): readonly Registration[
   return instances.map(({ registration }) => registration);
 }
 
-function definitionsOf(instances: readonly Instance[]): readonly ServiceDefinition[] {
+function definitionsOf(instances: readonly Instance[]): readonly ConsulDefinition[] {
   return instances.flatMap(({ registration }) => toDefinition(registration) ?? []);
 }
 

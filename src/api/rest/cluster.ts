@@ -6,7 +6,7 @@ import { parseName } from '../../model/validation/validation.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import type { Endpoint } from './contract/endpoint.ts';
+import type { ApiEndpoint } from './contract/endpoint.ts';
 import {
   drainMember,
   getCluster,
@@ -27,7 +27,7 @@ import {
 } from './contract/other-operations.ts';
 import { sendJson } from './reads.ts';
 
-export function row(endpoint: Endpoint, handle: Route['handle']): Route {
+export function row(endpoint: ApiEndpoint, handle: Route['handle']): Route {
   return { endpoint, handle: (request, reply) => handle(request, reply.header('cache-control', 'no-store')) };
 }
 

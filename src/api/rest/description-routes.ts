@@ -1,7 +1,7 @@
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
-import type { Endpoint } from './contract/endpoint.ts';
+import type { ApiEndpoint } from './contract/endpoint.ts';
 import { belowPrefix, type OpenApiDocument } from './contract/openapi.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Protection, type Theme, withAddress } from './docs-page.ts';
@@ -12,7 +12,7 @@ import { contentSecurityPolicy, docsPage, type Protection, type Theme, withAddre
  */
 export function descriptionRoutes(describe: () => OpenApiDocument, protection: Protection): Route[] {
   const row = (
-    endpoint: Endpoint,
+    endpoint: ApiEndpoint,
     type: string,
     headers: Record<string, string>,
     text: (request: RestRequest) => Tagged,

@@ -3,11 +3,11 @@ import { refuseOtherParameters } from '../http/requests.ts';
 import type { RestRequest, Route } from '../http/route.ts';
 import type { Operation } from '../operations.ts';
 import { row } from './cluster.ts';
-import type { Endpoint } from './contract/endpoint.ts';
+import type { ApiEndpoint } from './contract/endpoint.ts';
 
 /** Returns the route of a write to a lock or a source. Its input has the fields of the path and those of the body. */
 export function writeRoute(
-  endpoint: Endpoint & { readonly operation: Operation<unknown, object> },
+  endpoint: ApiEndpoint & { readonly operation: Operation<unknown, object> },
   fieldsInPath: (request: RestRequest) => Readonly<Record<string, string>>,
 ): Route {
   return row(endpoint, async (request, reply) => {

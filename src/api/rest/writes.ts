@@ -10,7 +10,7 @@ import {
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import type { Services } from '../operation-context.ts';
 import { operations } from '../operations.ts';
-import type { Endpoint } from './contract/endpoint.ts';
+import type { ApiEndpoint } from './contract/endpoint.ts';
 import {
   deregisterInstance,
   expectInstances,
@@ -27,7 +27,7 @@ import {
 import { withBody } from './named-writes.ts';
 
 export function writeRoutes({ registry, limits }: Services): Route[] {
-  const row = (endpoint: Endpoint, handle: Route['handle'], bodyBytes = limits.bodyBytes): Route => ({
+  const row = (endpoint: ApiEndpoint, handle: Route['handle'], bodyBytes = limits.bodyBytes): Route => ({
     endpoint,
     bodyBytes,
     handle(request, reply) {

@@ -9,7 +9,7 @@ import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
 import { zoneOf } from '../../model/zone.ts';
 
 /** An address that may get calls. */
-export interface Candidate extends Endpoint {
+export interface XdsCandidate extends Endpoint {
   readonly choice: Choice;
   /** The peer region of a copy. It is empty for a local instance. */
   readonly datacenter: string;
@@ -41,8 +41,8 @@ export interface Group {
 const maxTotalWeight = 2 ** 31;
 
 /** Finds the instances that match a name and get traffic, which the table in `model/traffic.ts` decides. */
-export function* findingCandidates(instances: readonly Instance[], isSelected: Matcher): Sliced<Candidate[]> {
-  const candidates: Candidate[] = [];
+export function* findingCandidates(instances: readonly Instance[], isSelected: Matcher): Sliced<XdsCandidate[]> {
+  const candidates: XdsCandidate[] = [];
   for (const instance of instances) {
     if (slice.isOver()) yield;
     const { registration, maintenance, registeredAtMs, status, revision } = instance;
@@ -64,7 +64,7 @@ export function* findingCandidates(instances: readonly Instance[], isSelected: M
 }
 
 /** What decides the priority of an endpoint. */
-interface Standing extends Pick<Candidate, 'preference' | 'datacenter'> {
+interface Standing extends Pick<XdsCandidate, 'preference' | 'datacenter'> {
   readonly rank: number;
   readonly isInOwnZone: boolean;
 }
@@ -80,8 +80,8 @@ function compare(one: Standing, other: Standing): number {
  * Arranges the candidates as gRPC clients need them. Clients reject a service that has an address twice or a gap in its
  * priorities. They ignore the weights of endpoints, so each weight gets a group of its own.
  */
-export function* grouping(candidates: readonly Candidate[], clientRegion: string, clientZone = ''): Sliced<Group[]> {
-  const standingOf = ({ choice, region, zone, datacenter, preference }: Candidate): Standing => {
+export function* grouping(candidates: readonly XdsCandidate[], clientRegion: string, clientZone = ''): Sliced<Group[]> {
+  const standingOf = ({ choice, region, zone, datacenter, preference }: XdsCandidate): Standing => {
     const isFar = datacenter === '' && clientRegion !== '' && region !== '' && region !== clientRegion;
     const rank = (choice >= traffic.draining.xds ? 100 : 0) + (isFar ? 10 : 0) + choice;
     // A zone of another region can have the same name, and is no nearer for that.
@@ -90,7 +90,7 @@ export function* grouping(candidates: readonly Candidate[], clientRegion: string
   };
   // An address appears twice when a process restarts with a new id, or is registered in two regions. The better standing
   // wins, and then the later registration.
-  const byAddress = new Map<string, Candidate>();
+  const byAddress = new Map<string, XdsCandidate>();
   for (const candidate of candidates) {
     if (slice.isOver()) yield;
     const address = endpointText(candidate);

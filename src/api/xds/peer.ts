@@ -1,7 +1,7 @@
 import type { ClientNode } from './messages.ts';
 
 /** What an xDS client says about itself in its first request. */
-export interface Peer {
+export interface XdsPeer {
   /** The node's id as one short word, which cannot pass for a part of the advice that quotes it. It can be empty. */
   readonly nodeId: string;
   /** The node's id and the gRPC library, for the log and the list of watchers. */
@@ -18,7 +18,7 @@ const maxNodeIdCharacters = 64;
 const maxAgentCharacters = 200;
 const maxLocalityCharacters = 256;
 
-export function peerOf(node: ClientNode | null): Peer {
+export function peerOf(node: ClientNode | null): XdsPeer {
   const token = node?.metadata?.fields.findLast(({ key }) => key === 'token')?.value?.string_value.trim() || undefined;
   const library = `${node?.user_agent_name ?? ''} ${node?.user_agent_version ?? ''}`.trim();
   const agent = node?.id && library ? `${node.id} (${library})` : node?.id || library;

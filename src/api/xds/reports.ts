@@ -13,7 +13,7 @@ const messages = {
 export type ReportKind = keyof typeof messages;
 
 /** Logs the problems of xDS clients. Each kind has its own limit, so that a frequent problem does not hide another one. */
-export class Reports {
+export class XdsProblemLog {
   readonly #logger: Logger;
   readonly #limits: Readonly<Record<ReportKind, LogLimit>> = {
     rejection: new LogLimit(),

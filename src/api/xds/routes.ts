@@ -13,7 +13,7 @@ export interface RouteOptions
   keepsEndpoints(): boolean;
 }
 
-export interface Route {
+export interface XdsRoute {
   readonly text: string;
   /** It is `null` for an invalid name. */
   readonly name: XdsName | null;
@@ -32,10 +32,10 @@ const bytesPerPolicy = 100;
  */
 export class Routes {
   readonly #options: RouteOptions;
-  #all: Route[] = [];
-  #byService = new Map<string, Route[]>();
+  #all: XdsRoute[] = [];
+  #byService = new Map<string, XdsRoute[]>();
   /** The routes whose service may have changed since it was read. */
-  readonly #stale = new Set<Route>();
+  readonly #stale = new Set<XdsRoute>();
   #isUnsent = false;
   /** The version stands for the names, so that the next member can tell whether the client has all of its routes. */
   #version = '';
@@ -93,7 +93,7 @@ export class Routes {
   }
 
   /** Returns all routes if one of them differs from what the client has, and otherwise `null`. */
-  async take(): Promise<{ readonly version: string; readonly routes: readonly Route[] } | null> {
+  async take(): Promise<{ readonly version: string; readonly routes: readonly XdsRoute[] } | null> {
     const routes = this.#all;
     for (const [position, route] of [...this.#stale].entries()) {
       if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
@@ -108,7 +108,7 @@ export class Routes {
     return { version: this.#version, routes };
   }
 
-  async #read({ text, name }: Route): Promise<CallPolicy> {
+  async #read({ text, name }: XdsRoute): Promise<CallPolicy> {
     if (!name) return {};
     try {
       return (await this.#options.following.read(name.service, name.datacenter, viewOf(text, name))).value;

@@ -25,8 +25,8 @@ import { operations } from '../operations.ts';
 import { unlessStuck } from '../stopping.ts';
 import { Assignments } from './assignments.ts';
 import { type DiscoveryRequest, resourceTypes, type XdsMessages } from './messages.ts';
-import { type Peer, peerOf, shownText } from './peer.ts';
-import type { ReportKind, Reports } from './reports.ts';
+import { peerOf, shownText, type XdsPeer } from './peer.ts';
+import type { ReportKind, XdsProblemLog } from './reports.ts';
 import { Routes } from './routes.ts';
 
 /** How many resources of one type a stream can ask for. */
@@ -63,7 +63,7 @@ export interface XdsTransport {
 /** What all streams of a member share. */
 export interface XdsShared {
   readonly messages: XdsMessages;
-  readonly reports: Reports;
+  readonly reports: XdsProblemLog;
   /** The name of this cluster's region. */
   readonly datacenter: string;
   readonly metrics: ApiMetrics | undefined;
@@ -94,7 +94,7 @@ export async function serveXds(transport: XdsTransport, shared: XdsShared): Prom
 
 const lacksToken = (error: unknown): boolean => error instanceof RegistryError && error.code === 'unauthorized';
 
-function clientText({ nodeId }: Peer, { client }: Call): string {
+function clientText({ nodeId }: XdsPeer, { client }: Call): string {
   return nodeId === '' ? client : `${nodeId} at ${client}`;
 }
 
@@ -127,7 +127,7 @@ function* encodingAll<T>(resources: Iterable<T>, encode: (resource: T) => Uint8A
 class XdsStream {
   readonly #transport: XdsTransport;
   readonly #shared: XdsShared;
-  readonly #peer: Peer;
+  readonly #peer: XdsPeer;
   readonly #following: Following;
   readonly #assignments: Assignments;
   readonly #routes: Routes;
@@ -169,7 +169,7 @@ class XdsStream {
     return stream;
   }
 
-  private constructor(transport: XdsTransport, shared: XdsShared, peer: Peer, following: Following) {
+  private constructor(transport: XdsTransport, shared: XdsShared, peer: XdsPeer, following: Following) {
     const { call } = transport;
     this.#transport = transport;
     this.#shared = shared;

@@ -36,14 +36,14 @@ export function changedFields({ body, complete }: FileEntry, record: InstanceRec
 }
 
 /** One value that a file changes. `from` is absent if the value is new, and `to` is absent if it is removed. */
-export interface Difference {
+export interface FileDifference {
   readonly field: string;
   readonly from?: unknown;
   readonly to?: unknown;
 }
 
 /** The values of the version, the interfaces and the metadata that an entry changes. */
-export function differencesOf(entry: FileEntry, record: InstanceRecord): readonly Difference[] {
+export function differencesOf(entry: FileEntry, record: InstanceRecord): readonly FileDifference[] {
   const changed = changedFields(entry, record);
   const ofProbes = positionOfMcp(entry.complete.checks ?? []) < 0 ? [] : foundKeys;
   return (['version', 'interfaces', 'metadata'] as const)
@@ -53,7 +53,7 @@ export function differencesOf(entry: FileEntry, record: InstanceRecord): readonl
 }
 
 /** Compares two objects key by key, and any other values as a whole. */
-export function differencesBetween(field: string, from: unknown, to: unknown): readonly Difference[] {
+export function differencesBetween(field: string, from: unknown, to: unknown): readonly FileDifference[] {
   if (!isObject(from) || !isObject(to)) return sortedJson([from]) === sortedJson([to]) ? [] : [{ field, from, to }];
   const [before, after] = [new Map(Object.entries(from)), new Map(Object.entries(to))];
   const keys = [...new Set([...before.keys(), ...after.keys()])];

@@ -125,14 +125,14 @@ function copyTextFields(typed: unknown, into: unknown, seen = new Set<unknown>()
 }
 
 /** Where a value is written. If the value is missing, this is the place of the nearest object around it. */
-export interface Place {
+export interface FileLocation {
   readonly line: number;
   /** The value as it is written, if it is a scalar. For example, the number 16.10 keeps its zero. */
   readonly written: string | undefined;
 }
 
 /** Parses the file again, with positions. The YAML parser also reads JSON. */
-export function placesIn({ text }: InputFile): (path: ValuePath) => Place {
+export function placesIn({ text }: InputFile): (path: ValuePath) => FileLocation {
   const documents = parseAllDocuments(text, yamlOptions);
   return ([position, ...keys]) => {
     const nodes = [...keys, ''].map((_, length) => documents[position]?.getIn(keys.slice(0, length), true));

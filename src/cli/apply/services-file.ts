@@ -6,7 +6,7 @@ import { isName } from '../../model/validation/registration-schemas.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { type InputFile, isObject, type Place, placesIn, type ValuePath } from './input-files.ts';
+import { type FileLocation, type InputFile, isObject, placesIn, type ValuePath } from './input-files.ts';
 
 export interface FileEntry {
   /** The registration as it is sent. */
@@ -143,7 +143,7 @@ function messageOf({ message, field = '', value }: RegistryError): string {
 }
 
 /** Suggests `"16.4.0"` for `16.4`, and `"2.1.0"` for `v2.1.0`. */
-function versionHint({ field }: RegistryError, { written = '' }: Place): string {
+function versionHint({ field }: RegistryError, { written = '' }: FileLocation): string {
   const [, major, minor = '0', patch = '0'] = /^v?(\d{1,9})(?:\.(\d{1,9}))?(?:\.(\d{1,9}))?$/.exec(written) ?? [];
   return field === 'version' && major ? ` Write "${[major, minor, patch].map(Number).join('.')}".` : '';
 }

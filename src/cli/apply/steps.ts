@@ -5,17 +5,17 @@ import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { bodyToSend, changedFields, type Difference, differencesOf, hasHiddenParts } from './changed-fields.ts';
+import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
 import { idRefusal, moveWarning } from './default-ids.ts';
 import { copyWarning, hiddenPartsRefusal, updateFor } from './read-records.ts';
 import type { FileEntry } from './services-file.ts';
 
-export interface Outcome {
+export interface StepOutcome {
   readonly result: 'created' | 'changed' | 'unchanged' | 'rejected';
   /** The fields that differ, as far as a read shows it. */
   readonly changed?: readonly string[];
   /** Only a dry run reports the values. */
-  readonly differences?: readonly Difference[];
+  readonly differences?: readonly FileDifference[];
   readonly error?: string;
 }
 
@@ -27,8 +27,8 @@ export interface Step {
   readonly hasHiddenParts: boolean;
   /** A mistake in the entry that the response to `write` does not report. */
   readonly warning?: string | null;
-  predict(): Outcome;
-  write(): Promise<Outcome>;
+  predict(): StepOutcome;
+  write(): Promise<StepOutcome>;
 }
 
 /** Reads the instances that the entries would replace. */
@@ -102,13 +102,17 @@ export async function listedInstances(
 }
 
 /** The outcome of a dry run for an instance that exists. */
-export function predicted(changed: readonly string[], differences: readonly Difference[]): Outcome {
+export function predicted(changed: readonly string[], differences: readonly FileDifference[]): StepOutcome {
   if (changed.length === 0) return { result: 'unchanged' };
   return { result: 'changed', changed, ...(differences.length > 0 && { differences }) };
 }
 
 /** A written entry that looks unchanged is sent too, because only the registry sees all of it. An unchanged instance keeps its lease. */
-async function written(client: ManifestClient, entry: FileEntry, before: InstanceRecord | undefined): Promise<Outcome> {
+async function written(
+  client: ManifestClient,
+  entry: FileEntry,
+  before: InstanceRecord | undefined,
+): Promise<StepOutcome> {
   const update = before && updateFor(entry, before);
   if (update) {
     const changed = changedFields(entry, before);

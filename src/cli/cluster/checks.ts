@@ -5,24 +5,24 @@ import { findingsOf, has, problemTextOf, reminderOf } from '../../model/advice/f
 import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 import { asksForToken } from '../options/member-token.ts';
-import { differenceOf, renderTolerance, type Survey, type View } from './member-views.ts';
+import { differenceOf, renderTolerance, type StatusView, type Survey } from './member-views.ts';
 
 /** The result of one check of `chora-manifest doctor`. */
-export interface Check {
+export interface DoctorCheck {
   /** What was checked: a property of the cluster, a member, or an address in --url. */
   readonly check: string;
   readonly result: 'ok' | 'warning' | 'problem';
   readonly details: string;
 }
 
-type Verdict = readonly [Check['result'], details: string];
+type Verdict = readonly [DoctorCheck['result'], details: string];
 
 /**
  * Derives the results of `doctor` from the statuses of all members. Each member reports the problems of its own disk,
  * clock and connections. This function adds the problems that only a comparison of the members shows.
  * @param isThroughAgent whether the command calls a host agent, which keeps the CA and the token to itself
  */
-export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent = false): Check[] {
+export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent = false): DoctorCheck[] {
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
   const unmatched = given.filter(
     (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
@@ -102,7 +102,7 @@ function ofVersions({ members }: ClusterStatus): Verdict | null {
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function ofMember(
   member: MemberStatus,
-  view: View | undefined,
+  view: StatusView | undefined,
   cluster: ClusterStatus,
   isDiscovered: boolean,
   isThroughAgent: boolean,
@@ -154,7 +154,7 @@ function ofMember(
 }
 
 /** Whether a server runs at the address, but the command lacks the CA or the token for it. */
-export function needsCredentials(view: View): boolean {
+export function needsCredentials(view: StatusView): boolean {
   return view.status === null && (isUntrusted(view.error) || asksForToken(view.error));
 }
 
@@ -169,11 +169,11 @@ function slownessOf(member: MemberStatus, cluster: ClusterStatus): string | null
 }
 
 /** Whether `view` is the failed request to this member, and the cluster also reports the member as unreachable. */
-function isStopped({ reachable, rest_address: address }: MemberStatus, view: View): boolean {
+function isStopped({ reachable, rest_address: address }: MemberStatus, view: StatusView): boolean {
   return !reachable && view.status === null && view.address === address;
 }
 
-function ofDifference(view: View, cluster: ClusterStatus): Verdict | null {
+function ofDifference(view: StatusView, cluster: ClusterStatus): Verdict | null {
   const difference = differenceOf(view, cluster);
   return difference === null ? null : ['problem', difference];
 }

@@ -4,10 +4,10 @@ import type { Overview } from '../../model/overview.ts';
 import type { ServiceSummary } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import { servingOf } from '../../model/verdict.ts';
-import { isFromMemberFarBehind, type View } from './member-views.ts';
+import { isFromMemberFarBehind, type StatusView } from './member-views.ts';
 
 /** What `status` shows besides the members. */
-export interface Services {
+export interface ServicesStatus {
   /** It is `null` if the member does not respond or its release has no overview. Its counts omit the members. */
   readonly overview: Overview | null;
   readonly sources: readonly SourceRecord[];
@@ -15,10 +15,13 @@ export interface Services {
   readonly ageMs: number;
 }
 
-export const noServices: Services = { overview: null, sources: [], ageMs: 0 };
+export const noServices: ServicesStatus = { overview: null, sources: [], ageMs: 0 };
 
 /** Reads the services from `first`. If that member is not up to date, the member with the newest data is taken. */
-export async function currentServices(first: View, findAll: () => Promise<readonly View[]>): Promise<Services> {
+export async function currentServices(
+  first: StatusView,
+  findAll: () => Promise<readonly StatusView[]>,
+): Promise<ServicesStatus> {
   const own = await servicesAt(first);
   if (own.ageMs === 0) return own;
   const others = await Promise.all((await findAll()).filter((view) => view !== first).map(servicesAt));
@@ -26,7 +29,7 @@ export async function currentServices(first: View, findAll: () => Promise<readon
 }
 
 /** The reads are stale, so that the command does not wait for a cluster that is in trouble. */
-async function servicesAt({ member, options, status }: View): Promise<Services> {
+async function servicesAt({ member, options, status }: StatusView): Promise<ServicesStatus> {
   if (status && isFromMemberFarBehind(status)) {
     return { ...noServices, ageMs: Number.POSITIVE_INFINITY };
   }

@@ -1,5 +1,5 @@
 import { failedByDates, isUntrusted, wasReached } from '../../client/calls/call-errors.ts';
-import type { Member } from '../../client/calls/member.ts';
+import type { RemoteMember } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
@@ -13,13 +13,14 @@ import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit
 export const maxWaitMs = 3_000;
 
 /** The status that one address returned, or its error. */
-export type View = { readonly address: string; readonly member: Member; readonly options: StatusOptions } & (
-  | { readonly status: ClusterStatus }
-  | { readonly status: null; readonly error: RegistryError }
-);
+export type StatusView = {
+  readonly address: string;
+  readonly member: RemoteMember;
+  readonly options: StatusOptions;
+} & ({ readonly status: ClusterStatus } | { readonly status: null; readonly error: RegistryError });
 
 /** Requests the cluster status from all addresses in --url in parallel. */
-export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<readonly View[]> {
+export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<readonly StatusView[]> {
   const members = [...membersIn(flags)];
   const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, maxWaitMs);
   const options = { timeoutMs, authToken: await bearerToken(await givenTokenOf(flags)) };
@@ -32,10 +33,10 @@ export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<rea
  */
 export async function viewAsOperator(
   address: string,
-  member: Member,
+  member: RemoteMember,
   options: StatusOptions,
   { ofMember }: AddressFlags,
-): Promise<View> {
+): Promise<StatusView> {
   const view = await viewOf(address, member, options);
   const authToken = view.status === null && asksForToken(view.error) ? ofMember?.token : undefined;
   return authToken ? viewOf(address, member, { ...options, authToken }) : view;
@@ -47,27 +48,27 @@ export interface Survey {
    * --url may be cut off from the cluster.
    */
   readonly cluster: ClusterStatus;
-  readonly given: readonly View[];
+  readonly given: readonly StatusView[];
   /**
    * The responses from the addresses of the members that --url does not name, by member id. With containers, another
    * program can respond at such an address.
    */
-  readonly discovered: ReadonlyMap<string, View>;
+  readonly discovered: ReadonlyMap<string, StatusView>;
   /** The responses that came from the expected member of this cluster. Only their addresses may get the admin token. */
-  readonly verified: readonly View[];
+  readonly verified: readonly StatusView[];
 }
 
 /**
  * Requests the status of the members that --url does not name. The token is sent to an address only after its error
  * response has named the expected member and cluster.
  */
-export async function survey(given: readonly View[], flags: AddressFlags, givenMs: number): Promise<Survey> {
+export async function survey(given: readonly StatusView[], flags: AddressFlags, givenMs: number): Promise<Survey> {
   const { url } = flags;
   const { address: through = '', options: { authToken } = {} } = given.find(({ status }) => status !== null) ?? {};
   const options = { timeoutMs: Math.min(givenMs, maxWaitMs) };
   let cluster = bestOf(given, url);
   const identity = cluster.cluster_identity;
-  const discovered = new Map<string, View>();
+  const discovered = new Map<string, StatusView>();
   const verified = given.filter(({ status }) => status?.cluster_identity === identity);
   const ask = async ({ id, rest_address: address }: MemberStatus) => {
     if (!address || discovered.has(id) || given.some(({ status }) => status?.node === id)) return [];
@@ -87,7 +88,7 @@ export async function survey(given: readonly View[], flags: AddressFlags, givenM
   return { cluster, given, discovered, verified };
 }
 
-export async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {
+export async function viewOf(address: string, member: RemoteMember, options: StatusOptions): Promise<StatusView> {
   try {
     return { address, member, options, status: await member.status(options) };
   } catch (error) {
@@ -117,7 +118,7 @@ function isFromActiveMember({ node, members }: ClusterStatus): boolean {
  * leader, an active member, a member that is not far behind, the highest term, and the fewest peers that were never
  * contacted.
  */
-export function bestOf(views: readonly View[], url: string): ClusterStatus {
+export function bestOf(views: readonly StatusView[], url: string): ClusterStatus {
   const [best] = views
     .flatMap(({ status }) => status ?? [])
     .sort(
@@ -153,7 +154,7 @@ function countUnheard({ members }: ClusterStatus): number {
 }
 
 /** Describes how the response of one address differs from the status `shown`. Returns `null` if they agree. */
-export function differenceOf(view: View, shown: ClusterStatus): string | null {
+export function differenceOf(view: StatusView, shown: ClusterStatus): string | null {
   if (view.status === null) return view.error.message;
   const { node, leader, term, cluster_identity: identity } = view.status;
   const advice = problemTextOf(view.status);

@@ -4,7 +4,7 @@ import { printable } from '../../base/text/printable.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
-import type { Check } from './checks.ts';
+import type { DoctorCheck } from './checks.ts';
 
 const services = z.record(z.string(), z.unknown());
 const instances = z.array(
@@ -18,7 +18,7 @@ const maxNamed = 10;
  * Returns a warning for each mistake in the `Meta` of services, because Consul's API cannot warn when they register.
  * @param limitMs no further service is read after this time
  */
-export async function metaChecks(api: ConsulApi, limitMs: number): Promise<readonly Check[]> {
+export async function metaChecks(api: ConsulApi, limitMs: number): Promise<readonly DoctorCheck[]> {
   const untilMs = performance.now() + limitMs;
   const query = `?consistent&filter=${encodeURIComponent('ServiceMeta is not empty')}`;
   // A gateway does not serve Consul's API, and the other checks report a member that does not respond.

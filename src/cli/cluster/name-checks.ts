@@ -3,12 +3,12 @@ import { printable } from '../../base/text/printable.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import { clashText } from '../../model/consul/spellings.ts';
 import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
-import type { Check } from './checks.ts';
+import type { DoctorCheck } from './checks.ts';
 
 const services = z.record(z.string(), z.unknown());
 
 /** Returns a warning for each native name that different services share. */
-export async function nameChecks(api: ConsulApi): Promise<readonly Check[]> {
+export async function nameChecks(api: ConsulApi): Promise<readonly DoctorCheck[]> {
   // A gateway does not serve Consul's API, and the other checks report a member that does not respond.
   const listed = bodyOf(await api.attempt({ method: 'GET', path: '/v1/catalog/services?consistent' }), services);
   const spellings = new Map<string, string[]>();

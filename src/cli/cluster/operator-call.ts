@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { adminTokenOf, tokenPrefix } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { failureOf, type RequestOptions, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
+import { type FetchOptions, failureOf, type OutgoingRequest, read, send, textOf } from '../../client/rest/requests.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { MemberFlags } from '../options/config-option.ts';
 import { type AddressFlags, addAddressOptions, caOf, givenTokenOf, membersIn } from '../options/connection-options.ts';
@@ -40,7 +40,7 @@ export function addOperatorOptions(command: Command, needsAddress = () => true):
  */
 export async function callAsOperator(
   flags: OperatorFlags,
-  request: RestRequest,
+  request: OutgoingRequest,
   leaving?: string,
 ): Promise<AsyncIterable<Uint8Array>> {
   const given = (await givenTokenOf(flags)) ?? undefined;
@@ -62,8 +62,8 @@ export async function callAsOperator(
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function callFirst(
   addresses: readonly string[],
-  request: RestRequest,
-  options: RequestOptions,
+  request: OutgoingRequest,
+  options: FetchOptions,
 ): Promise<AsyncIterable<Uint8Array>> {
   let failure: RegistryError | undefined;
   for (const address of addresses) {

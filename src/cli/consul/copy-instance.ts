@@ -11,7 +11,7 @@ import { membersService } from '../../model/members-service.ts';
 import type { ConsulApi, ConsulResponse } from '../../sync/consul/consul-api.ts';
 
 /** What the import did with one instance of Consul. */
-export interface Copy {
+export interface ImportOutcome {
   readonly service: string;
   readonly id: string;
   readonly node: string;
@@ -36,10 +36,10 @@ export async function copyInstance(
   manifest: ConsulApi | null,
   validSeconds: number,
   onForbidden?: () => void,
-): Promise<Copy> {
+): Promise<ImportOutcome> {
   const { Node, Service, Checks } = entry;
   const names = { service: Service.Service, id: Service.ID, node: Node.Address };
-  const without = (result: Copy['result'], why: string): Copy => notCopied(entry, result, why);
+  const without = (result: ImportOutcome['result'], why: string): ImportOutcome => notCopied(entry, result, why);
   const put: Put = async (path, query, body) => {
     const parameters = new URLSearchParams({ ...query, agent: Node.Address });
     if (!manifest) return { status: 200, text: '' };
@@ -65,7 +65,7 @@ export async function copyInstance(
   }
 }
 
-export function notCopied({ Node, Service }: HealthEntry, result: Copy['result'], why: string): Copy {
+export function notCopied({ Node, Service }: HealthEntry, result: ImportOutcome['result'], why: string): ImportOutcome {
   const names = { service: Service.Service, id: Service.ID, node: Node.Address };
   return { ...names, result, probed: [], status_only: [], warnings: [why] };
 }

@@ -1,15 +1,15 @@
 import { z } from 'zod';
 import type { ManifestClient } from '../../client/index.ts';
-import { parseService, type ServiceDefinition } from '../../consul/definitions.ts';
+import { type ConsulDefinition, parseService } from '../../consul/definitions.ts';
 import { metaProblems, toRegistration } from '../../consul/mapping.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
-import { changedFields, type Difference, differencesBetween, hasHiddenParts } from '../apply/changed-fields.ts';
+import { changedFields, differencesBetween, type FileDifference, hasHiddenParts } from '../apply/changed-fields.ts';
 import { idRefusal } from '../apply/default-ids.ts';
 import type { FileEntry } from '../apply/services-file.ts';
-import { listedInstances, type Outcome, predicted, type Step } from '../apply/steps.ts';
+import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { agentSelf } from './connect.ts';
@@ -30,7 +30,7 @@ interface Shown {
 }
 
 interface ValidService extends FileService {
-  readonly definition: ServiceDefinition;
+  readonly definition: ConsulDefinition;
   readonly entry: FileEntry;
 }
 
@@ -63,14 +63,14 @@ export async function consulSteps(
     const differences = differencesOf(service.definition, shown);
     const changed = changedIn(service, differences, before, shown);
     const isNew = !Object.hasOwn(shown.services, service.id);
-    const write = async (): Promise<Outcome> => {
+    const write = async (): Promise<StepOutcome> => {
       await register(service, api);
       if (isNew) return { result: 'created' };
       // An instance keeps its lease only if its registration is unchanged.
       const after = (await client.getInstances(name)).find((record) => record.id === id);
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
-    const predict = (): Outcome => (isNew ? { result: 'created' } : predicted(changed, differences));
+    const predict = (): StepOutcome => (isNew ? { result: 'created' } : predicted(changed, differences));
     const warning = metaProblems(service.definition.meta).join(' ') || null;
     return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
@@ -108,7 +108,7 @@ async function register({ body, source }: FileService, api: ConsulApi): Promise<
 }
 
 /** The fields have the names that they have in a file. */
-function differencesOf(definition: ServiceDefinition, { services }: Shown): readonly Difference[] {
+function differencesOf(definition: ConsulDefinition, { services }: Shown): readonly FileDifference[] {
   const { id, name, address, port, tags, meta, weights, others } = definition;
   const shown = services[id] ?? {};
   const pairs = {
@@ -127,7 +127,7 @@ function differencesOf(definition: ServiceDefinition, { services }: Shown): read
 
 function changedIn(
   { definition, entry }: ValidService,
-  differences: readonly Difference[],
+  differences: readonly FileDifference[],
   before: InstanceRecord | undefined,
   shown: Shown,
 ): readonly string[] {

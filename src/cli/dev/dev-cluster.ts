@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { DevJournal, type JournalLine, type Observation } from './dev-journal.ts';
+import { DevJournal, type JournalLine, type StatusObservation } from './dev-journal.ts';
 import type { PlannedMember } from './dev-plan.ts';
 import { type DevMember, DevProcess } from './dev-process.ts';
 
@@ -113,7 +113,10 @@ export class DevCluster {
  * Requests the status of a member. `serves` is true if a linearizable read succeeds there. The read is tried only at
  * the leader, or at its followers if `dev` did not start the leader.
  */
-async function observe({ id, restPort, access }: PlannedMember, observed: readonly DevMember[]): Promise<Observation> {
+async function observe(
+  { id, restPort, access }: PlannedMember,
+  observed: readonly DevMember[],
+): Promise<StatusObservation> {
   const member = restTransport.connect(`${access?.scheme ?? 'http'}://127.0.0.1:${restPort}`, access?.ca);
   const options = { timeoutMs: responseTimeoutMs, authToken: access?.adminToken };
   try {

@@ -2,7 +2,7 @@ import { has } from '../../model/advice/findings.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 
 /** Result of one status request to a member. */
-export type Observation =
+export type StatusObservation =
   | { readonly type: 'answer'; readonly status: ClusterStatus; readonly serves: boolean }
   | { readonly type: 'silence' };
 
@@ -62,7 +62,7 @@ export class DevJournal {
     return this.#ready;
   }
 
-  observed(id: string, observation: Observation, nowMs: number): readonly JournalLine[] {
+  observed(id: string, observation: StatusObservation, nowMs: number): readonly JournalLine[] {
     const member = this.#member(id);
     if (member.state === 'ended') return [];
     const lines = observation.type === 'answer' ? answered(id, member, observation, nowMs) : silent(id, member, nowMs);
@@ -123,7 +123,7 @@ const beginAgain = 'To delete all data and begin again instead, stop this cluste
 function answered(
   id: string,
   member: MemberView,
-  { status, serves }: Extract<Observation, { type: 'answer' }>,
+  { status, serves }: Extract<StatusObservation, { type: 'answer' }>,
   nowMs: number,
 ): readonly JournalLine[] {
   const before = member.state;

@@ -5,7 +5,7 @@ import { containerHealthy, engineCheckIdOf } from '../../model/nodes/engine-chec
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 
-export interface Evidence {
+export interface RestartEvidence {
   /** Evidence that a process merely runs needs an open port too. */
   readonly needsOpenPort: boolean;
   /** What the evidence leaves open, and which check would show it, in words that follow the instance's name. */
@@ -29,7 +29,7 @@ const evidence = {
     needsOpenPort: true,
     gap: 'has neither heartbeats nor checks of its own, so nothing shows that it is ready. Add an HTTP check to its definition',
   },
-} as const satisfies Record<string, Evidence>;
+} as const satisfies Record<string, RestartEvidence>;
 
 export const isOfEngine = ({ id, type }: CheckRecord): boolean =>
   type === 'reported' && id.startsWith(engineCheckIdOf(''));
@@ -43,7 +43,7 @@ export function sendsOwnHeartbeats(record: InstanceRecord): boolean {
  * Returns the strongest evidence that an instance has. The checks of its node say nothing about its process.
  * @param node the instance that stands for the record's node, if it is known
  */
-export function evidenceOf(record: InstanceRecord, node: InstanceRecord | undefined): Evidence {
+export function evidenceOf(record: InstanceRecord, node: InstanceRecord | undefined): RestartEvidence {
   if (isNodeInstance(record)) return evidence.agent;
   if (record.source) return evidence.source;
   const checks = (record.checks ?? []).filter(

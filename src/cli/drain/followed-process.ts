@@ -17,7 +17,7 @@ export interface Look {
   readonly own: InstanceRecord | undefined;
 }
 
-export interface Found extends Look {
+export interface FoundProcess extends Look {
   readonly removal?: PastChange | undefined;
   /** The removals of the whole service. They are read only if the instance has failed or left. */
   readonly removals?: readonly PastChange[];
@@ -80,7 +80,7 @@ export class FollowedProcess {
   }
 
   /** If the instance is not listed, the history has its address, at which a successor may serve. */
-  async find(): Promise<Found> {
+  async find(): Promise<FoundProcess> {
     const { client, stopped: signal } = this.#context;
     const look = await this.#readSettled();
     if (look.own?.status === 'unhealthy' && needsHeartbeats(look.own))

@@ -7,7 +7,7 @@ import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { FollowedProcess, type Found, type Look } from './followed-process.ts';
+import { FollowedProcess, type FoundProcess, type Look } from './followed-process.ts';
 import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
 import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
@@ -21,7 +21,7 @@ import {
   type DrainRequest,
   hasCode,
   isTemporary,
-  type Renewal,
+  type ReplacementProof,
   type RestartTarget,
   type TargetContext,
   type TargetReading,
@@ -77,7 +77,7 @@ export class InstanceTarget implements RestartTarget {
     return this.#turn.proof.warnings;
   }
 
-  get renewal(): Renewal {
+  get renewal(): ReplacementProof {
     return this.#turn.proof.renewal;
   }
 
@@ -141,7 +141,7 @@ export class InstanceTarget implements RestartTarget {
     this.#state = { phase: 'waiting', claim };
   }
 
-  #readingOf({ instances, own, removal }: Found): TargetReading | undefined {
+  #readingOf({ instances, own, removal }: FoundProcess): TargetReading | undefined {
     const record = this.#latest;
     return record && { record, instances, removal: own ? undefined : removal, ids: [record.id] };
   }
@@ -165,7 +165,7 @@ export class InstanceTarget implements RestartTarget {
   }
 
   /** A dead id gets its turn without the guard, so the command must not stop a process that serves under another id. */
-  #refuseIfMoved({ instances, own, removal, removals }: Found): void {
+  #refuseIfMoved({ instances, own, removal, removals }: FoundProcess): void {
     const { request } = this.#restart;
     if (request.force || !removals || !this.#latest || (own && own.status !== 'unhealthy')) return;
     const moved = possibleReturnOf(this.#latest, own ? undefined : removal, instances, removals);
@@ -205,7 +205,7 @@ export class InstanceTarget implements RestartTarget {
    * A failed release can leave an instance unregistered, and its repair must be possible. But with a mistyped id, the
    * command would restart a serving instance without any guard. The history tells the two cases apart.
    */
-  #guardUnregistered({ instances, removal, removals = [] }: Found): void {
+  #guardUnregistered({ instances, removal, removals = [] }: FoundProcess): void {
     const { request, wallMs } = this.#restart;
     if (request.force) return;
     if (!removal) {

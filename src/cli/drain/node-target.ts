@@ -17,7 +17,7 @@ import {
   assumingUp,
   type Finished,
   hasCode,
-  type Renewal,
+  type ReplacementProof,
   type RestartTarget,
   type TargetContext,
   wouldBeRefused,
@@ -78,7 +78,7 @@ export class NodeTarget implements RestartTarget {
   }
 
   /** The command may be meant for only one of the node's processes. */
-  get renewal(): Renewal {
+  get renewal(): ReplacementProof {
     return this.#wasInterrupted || [...this.#proofs.values()].some(({ renewal }) => renewal === 'seen')
       ? 'seen'
       : 'unseen';

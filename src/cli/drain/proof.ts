@@ -5,7 +5,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { evidenceOf, sendsOwnHeartbeats } from './evidence.ts';
 import { addressIf, untestableAddressOf } from './ports.ts';
 import { downText, Recovery, stretchKeyOf } from './recovery.ts';
-import type { Renewal, TargetContext } from './target.ts';
+import type { ReplacementProof, TargetContext } from './target.ts';
 
 /** What was true before the command. */
 interface Baseline {
@@ -57,7 +57,7 @@ export class Proof {
     return warnings;
   }
 
-  get renewal(): Renewal {
+  get renewal(): ReplacementProof {
     const { record } = this.#before;
     if (this.#hasSeenChange || !record) return 'seen';
     // A drained instance may have been restarted before this run, which then only has to end the drain.

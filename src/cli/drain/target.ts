@@ -52,7 +52,7 @@ export interface Finished {
  * - `expected`: nothing has, although a new process would register. The old one may still be stopping.
  * - `unseen`: nothing has, and a quick restart would leave no trace.
  */
-export type Renewal = 'seen' | 'expected' | 'unseen';
+export type ReplacementProof = 'seen' | 'expected' | 'unseen';
 
 /** An instance or a node, as the steps of a restart see it. Its methods throw the errors of the client. */
 export interface RestartTarget {
@@ -68,7 +68,7 @@ export interface RestartTarget {
   /** What the proof cannot show, as of the last `drain`. */
   readonly gaps: readonly string[];
   /** This field shows the renewal as the last call of `obstacle` has found it. */
-  readonly renewal: Renewal;
+  readonly renewal: ReplacementProof;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */

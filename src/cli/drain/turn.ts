@@ -19,14 +19,14 @@ const outagePauseMs = 1_000;
 /** The longest pause. The watch of one service does not show that a node's other services have changed. */
 const maxPauseMs = 60_000;
 
-export type Changes = Pick<ServiceView, 'next' | 'close'>;
+export type ChangeSource = Pick<ServiceView, 'next' | 'close'>;
 
 export interface Patience {
   readonly waitMs: number;
   /** The time as the user wrote it. */
   readonly text: string;
   /** Opens a watch of one service. It must report its first state as a change. */
-  follow(service: string): Changes;
+  follow(service: string): ChangeSource;
 }
 
 /**
@@ -44,7 +44,7 @@ export async function takeTurn<Result>(
   if (!patience) return attempt();
   const deadline = new Ending([stopped], patience.waitMs, facilities);
   const cause = new WaitingCause(report);
-  let watch: { readonly service: string; readonly changes: Changes } | undefined;
+  let watch: { readonly service: string; readonly changes: ChangeSource } | undefined;
   try {
     for (;;) {
       const round = new Ending([deadline.signal], maxPauseMs, facilities);

@@ -5,7 +5,7 @@ import type { MemberOptions } from '../../config/member-options.ts';
 import { ownUrlOf } from '../../config/security.ts';
 import { connectionHeading } from '../terminal/help.ts';
 import { installedFiles } from './installed-files.ts';
-import type { Purpose } from './local-registry.ts';
+import type { CommandPurpose } from './local-registry.ts';
 
 export interface MemberFlags {
   readonly config?: string | undefined;
@@ -68,7 +68,7 @@ function isForWrites(command: Command): boolean {
   return writingCommands.includes(command.name()) || (command.name() === 'locks' && command.args[0] === 'revoke');
 }
 
-function purposeOf(command: Command): Purpose {
+function purposeOf(command: Command): CommandPurpose {
   if (command.getOptionValue('isForOperators') || ['status', 'doctor'].includes(command.name())) return 'members';
   return isForWrites(command) ? 'write' : 'read';
 }

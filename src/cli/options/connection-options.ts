@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { errorText } from '../../base/text/error-text.ts';
-import type { CaSource, Member } from '../../client/calls/member.ts';
+import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { ManifestClient } from '../../client/index.ts';
@@ -111,7 +111,7 @@ export function lastingClientFor(flags: AddressFlags & { readonly timeout?: stri
  * Returns a separate connection for each address in --url, for commands that call specific members.
  * @throws CommandError for an invalid option
  */
-export function membersIn(flags: AddressFlags): ReadonlyMap<string, Member> {
+export function membersIn(flags: AddressFlags): ReadonlyMap<string, RemoteMember> {
   const [url, ca] = [flags.url, caOf(flags)];
   const named = url.split(',').flatMap((address) => address.trim() || []);
   return withUrl(

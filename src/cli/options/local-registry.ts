@@ -13,17 +13,17 @@ import { needsToken } from './member-token.ts';
 const timeoutMs = 2_000;
 
 /** What a command does. `members` stands for the commands that examine or administer the cluster. */
-export type Purpose = 'read' | 'write' | 'members';
+export type CommandPurpose = 'read' | 'write' | 'members';
 
-export interface Search {
+export interface RegistrySearch {
   readonly defaultUrl: string;
   readonly ca: CaSource;
   readonly hasToken: boolean;
-  readonly purpose: Purpose;
+  readonly purpose: CommandPurpose;
 }
 
 /** The configuration file of the member, or the address of the agent. With neither, the command keeps its default. */
-export interface Found {
+export interface FoundRegistry {
   readonly config?: string;
   readonly url?: string;
 }
@@ -34,7 +34,7 @@ interface LocalMember {
   readonly ca: CaSource;
 }
 
-export async function findLocalRegistry(files: InstalledFiles, search: Search): Promise<Found> {
+export async function findLocalRegistry(files: InstalledFiles, search: RegistrySearch): Promise<FoundRegistry> {
   const { defaultUrl, ca, hasToken, purpose } = search;
   const atDefault = await clusterAt(defaultUrl, ca);
   if (atDefault) {

@@ -1,4 +1,4 @@
-import { type RequestOptions, request } from '../../client/rest/requests.ts';
+import { type FetchOptions, request } from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 
@@ -14,7 +14,7 @@ export function asksForToken({ code, details }: RegistryError): boolean {
  * Asks a member which identity and rights the token in `options` has.
  * @throws RegistryError
  */
-export async function identityAt(address: string, options: RequestOptions): Promise<IdentityRecord> {
+export async function identityAt(address: string, options: FetchOptions): Promise<IdentityRecord> {
   const url = address.replace(/(\/v1)?\/*$/, '');
   const { body } = await request(url, { method: 'GET', path: '/v1/whoami', returns: ['kind'] }, options);
   return body as IdentityRecord;
@@ -28,7 +28,7 @@ export async function identityAt(address: string, options: RequestOptions): Prom
 export function needsToken(
   addresses: readonly string[],
   isForWrites: boolean,
-  options: RequestOptions,
+  options: FetchOptions,
 ): Promise<boolean | null> {
   const ending = new AbortController();
   const ask = (address: string): Promise<boolean> =>

@@ -12,14 +12,14 @@ import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { enrol, newHostToken } from './enrolment.ts';
 import type { GivenInvitation } from './given-invitation.ts';
-import { entriesOf, makePublicDirectory, Service, thisProgram } from './service.ts';
+import { entriesOf, makePublicDirectory, SystemService, thisProgram } from './service.ts';
 
 const textOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
 const variablesIn = (file: string) => parseEnv(textOf(file)) as NodeJS.Dict<string>;
 
 /** The files from which `chora-manifest-agent.service` starts the host agent of this machine. */
 export class InstalledAgent {
-  readonly service = new Service('chora-manifest-agent', 'consul');
+  readonly service = new SystemService('chora-manifest-agent', 'consul');
   readonly directory = this.service.path('/etc/manifest-agent');
   readonly #configDir = this.service.path('/etc/consul.d');
   readonly dataDir = this.service.path('/var/lib/chora-manifest-agent');

@@ -2,7 +2,7 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { shellWord } from '../../base/text/shell-word.ts';
-import type { RestRequest } from '../../client/rest/requests.ts';
+import type { OutgoingRequest } from '../../client/rest/requests.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
 import type { MemberOptions } from '../../config/options.ts';
@@ -21,11 +21,11 @@ import { type OptionsFile, pathFlags } from '../serve/invited-member.ts';
 import { setupMarkBeside } from '../serve/lost-data.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { commandLine, entriesOf, makePublicDirectory, Service } from './service.ts';
+import { commandLine, entriesOf, makePublicDirectory, SystemService } from './service.ts';
 
 /** The member of this machine. Its configuration belongs to root, because root's commands act on what it says. */
 export class InstalledMember implements OptionsFile {
-  readonly service = new Service('manifest', 'manifest');
+  readonly service = new SystemService('manifest', 'manifest');
   readonly config = this.service.path('/etc/manifest/manifest.json');
   readonly dataDir = this.service.path('/var/lib/manifest');
   readonly backupDir = this.service.path('/var/backups/manifest');
@@ -164,7 +164,7 @@ export class InstalledMember implements OptionsFile {
   }
 
   /** Sends a request to this member as its admin. */
-  async call<T>(request: RestRequest): Promise<T> {
+  async call<T>(request: OutgoingRequest): Promise<T> {
     const { options, config } = this;
     const address = addressOf(isEveryInterface(options.host) ? 'localhost' : options.host, options.restPort);
     // An operator's own certificate usually has only the name that the member advertises.

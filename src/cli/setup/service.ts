@@ -41,7 +41,7 @@ export function run([program = '', ...args]: readonly string[], env = process.en
 }
 
 /** The member or the agent as this machine runs it: where its files are, who owns them, and how it starts. */
-export class Service {
+export class SystemService {
   readonly unit: string;
   /** Whether systemd runs on this machine and has the unit. */
   readonly isManaged: boolean;

@@ -8,7 +8,7 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
  * Answers `/livez` and `/readyz` for a sync. The sync is ready once it has filled its source or become a standby, because
  * both prove that it has read its origin and that the registry accepts it. It stays ready during a later outage.
  */
-export class Probes {
+export class ProbeServer {
   #isReady = false;
   readonly #server: Server = createServer(({ url }, response) => {
     if (url === '/readyz') response.statusCode = this.#isReady ? 200 : 503;
@@ -17,8 +17,8 @@ export class Probes {
   });
 
   /** Listens on all addresses, because a kubelet connects to the address of the pod. */
-  static async listen(port: number): Promise<Probes> {
-    const probes = new Probes();
+  static async listen(port: number): Promise<ProbeServer> {
+    const probes = new ProbeServer();
     await once(probes.#server.listen(port), 'listening').catch((error: unknown) => {
       throw new CommandError(`cannot listen on --probe-port ${port}: ${errorText(error)}`, exitCodes.usage);
     });

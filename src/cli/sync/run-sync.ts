@@ -17,7 +17,7 @@ import { durationMsOf, once } from '../options/flag-values.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { exitWithParentFlag, parentEnded, watchStopSignals } from '../terminal/stop-signals.ts';
-import { Probes } from './probes.ts';
+import { ProbeServer } from './probes.ts';
 
 /** The options that all syncs have. */
 export interface SyncFlags extends AddressFlags {
@@ -90,7 +90,7 @@ export function addSyncOptions(command: Command, { sourceHelp, unknownAfter }: S
 /** Runs a sync until a signal stops it, and then gives the source up. */
 export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, makeOrigin: OriginMaker): Promise<void> {
   const settings = checkedSettings(flags, kind);
-  using probes = flags.probePort === undefined ? null : await Probes.listen(flags.probePort);
+  using probes = flags.probePort === undefined ? null : await ProbeServer.listen(flags.probePort);
   using client = await lastingClientFor(flags);
   const write = (line: string) => io.write(io.isTerminal ? readableLine(line) : line);
   const logger = createLogger(flags.logLevel, { source: flags.source }, { write });

@@ -1,6 +1,6 @@
 /**
  * The rules of a call by name, which docs/calls.md states for users. This file and the balancer do no I/O, so an HTTP
- * library needs only a short loop around `Call`. The Python client has the same rules, and both clients pass
+ * library needs only a short loop around `BalancedCall`. The Python client has the same rules, and both clients pass
  * `test/client-cases/call-cases.json`.
  */
 
@@ -34,7 +34,7 @@ export interface RequestFacts {
 }
 
 /** The attempts of one call. The first attempt begins at once, and each must be ended with `repeatsAfter` or `end`. */
-export class Call {
+export class BalancedCall {
   readonly #balancer: Balancer;
   readonly #request: string;
   readonly #isBodyUsed: (() => boolean) | undefined;

@@ -11,7 +11,7 @@ import { FetchAttempt, type Send } from './fetch-attempt.ts';
 import { callService } from './fetch-call.ts';
 import { followRedirects, type Hop, isRedirected } from './fetch-redirects.ts';
 import { optionsOf, withMark } from './fetch-requests.ts';
-import { FollowedServices, type Follower, servicesInView } from './followed-services.ts';
+import { FollowedServices, type FollowingClient, servicesInView } from './followed-services.ts';
 import { reporterOf, reportingClients } from './reporting-client.ts';
 import { isAddress, resolveLink, serviceIn } from './service-urls.ts';
 
@@ -64,7 +64,7 @@ const attemptKey = Symbol.for('chora-manifest.attempt');
  * @param source a client, which follows each called service until it is closed, or a view of the services
  * @throws RegistryError `invalid_parameter`. A call throws the errors of `fetch`, or RegistryError `service_not_found`
  */
-export function fetchByName(source: Follower | ServiceView, options: ByNameOptions = {}): FetchByName {
+export function fetchByName(source: FollowingClient | ServiceView, options: ByNameOptions = {}): FetchByName {
   checkArguments(source, options);
   const { zone = globalThis.process?.env?.MANIFEST_ZONE, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
   const settings: BalancerSettings = {

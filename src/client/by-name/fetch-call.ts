@@ -2,7 +2,7 @@
 
 import { refusalHeader, refusalStatus } from '../../model/served-as.ts';
 import type { Balancer, Target } from './balancer.ts';
-import { Call } from './call.ts';
+import { BalancedCall } from './call.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
 import { type Hop, isFollowing, rewriteLocation } from './fetch-redirects.ts';
 import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
@@ -14,7 +14,7 @@ export async function callService(balancer: Balancer, hop: Hop, send: Send, limi
   const headers = init.headers instanceof Headers || !init.headers ? init.headers : new Headers(init.headers);
   // A service without instances leaves the stream untouched.
   let stream: StreamedBody | undefined;
-  const call = new Call(
+  const call = new BalancedCall(
     balancer,
     factsOf(named, init, headers, isStream(init.body) ? () => !!stream?.isUsed() : undefined),
   );

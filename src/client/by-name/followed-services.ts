@@ -6,13 +6,13 @@ import type { ServiceView } from '../discovery/service-view.ts';
 const defaultMaxServices = 256;
 
 /** The part of a client that calls by name need. */
-export interface Follower {
+export interface FollowingClient {
   readonly calls: { readonly timeoutMs: number };
   follow(filter: InstanceFilter): ServiceView;
 }
 
 /** The source of the instances for calls by name. */
-export interface Services {
+export interface InstanceSource {
   /** Returns a promise only while the first instances of the service are awaited. */
   instancesOf(
     name: string,
@@ -29,25 +29,29 @@ interface Followed {
   lastUse: number;
 }
 
-export function servicesInView(view: ServiceView): Services {
+export function servicesInView(view: ServiceView): InstanceSource {
   return { instancesOf: (name) => view.get(name), all: () => readableRecords(view) };
 }
 
 /** Follows each service from its first call until the client is closed, so that later calls need no member. */
-export class FollowedServices implements Services {
-  readonly #client: Follower;
+export class FollowedServices implements InstanceSource {
+  readonly #client: FollowingClient;
   readonly #filters: ReadonlyMap<string, InstanceFilter>;
   readonly #followed = new Map<string, Followed>();
   readonly #maxServices: number;
   #uses = 0;
 
-  constructor(client: Follower, filters: Readonly<Record<string, InstanceFilter>>, maxServices = defaultMaxServices) {
+  constructor(
+    client: FollowingClient,
+    filters: Readonly<Record<string, InstanceFilter>>,
+    maxServices = defaultMaxServices,
+  ) {
     this.#maxServices = maxServices;
     this.#client = client;
     this.#filters = new Map(Object.entries(filters));
   }
 
-  instancesOf(name: string, signal: AbortSignal | null | undefined): ReturnType<Services['instancesOf']> {
+  instancesOf(name: string, signal: AbortSignal | null | undefined): ReturnType<InstanceSource['instancesOf']> {
     const followed = this.#followed.get(name) ?? this.#follow(name);
     followed.lastUse = ++this.#uses;
     return followed.view.revision === null ? this.#awaitInstances(name, followed, signal) : followed.view.get(name);

@@ -4,8 +4,8 @@
  */
 
 import {
-  type Caller,
   type CallFailure,
+  type CallingService,
   type CallReport,
   type InstanceCalls,
   leastFailures,
@@ -29,7 +29,7 @@ const maxGapMs = 300_000;
 export interface ReporterSettings {
   readonly facilities: Pick<Facilities, 'monotonicMs' | 'after'>;
   /** Nothing is counted or sent while this returns `undefined`. */
-  caller(): Caller | undefined;
+  caller(): CallingService | undefined;
   send(report: CallReport): Promise<unknown>;
 }
 
@@ -150,7 +150,7 @@ export class Reporter implements AttemptListener {
   }
 
   /** A member or a gateway of 0.5.0 refuses a whole report for one kind of failure that it does not know. */
-  async #send(caller: Caller, instances: readonly InstanceCalls[], nowMs: number): Promise<void> {
+  async #send(caller: CallingService, instances: readonly InstanceCalls[], nowMs: number): Promise<void> {
     if (nowMs >= this.#olderUntilMs) {
       try {
         await this.#settings.send({ caller, instances });

@@ -1,6 +1,6 @@
 /** Connects reporters with a client, which gives them their name and sends their reports. */
 
-import type { Caller } from '../../model/causes/call-reports.ts';
+import type { CallingService } from '../../model/causes/call-reports.ts';
 import type { Environment } from '../../model/records.ts';
 import { withId } from '../calls/arguments.ts';
 import { type Facilities, systemFacilities } from '../calls/facilities.ts';
@@ -11,7 +11,7 @@ export interface ReportingClient {
   readonly calls: RegistryCalls;
   readonly environment: Environment | undefined;
   /** The instance that the client has registered last. A permanent instance stands for another program. */
-  instance?: Caller;
+  instance?: CallingService;
   /** The reporters, by the option `reportAs`. */
   readonly reporters: Map<string | undefined, Reporter>;
 }

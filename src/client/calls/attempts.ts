@@ -12,7 +12,7 @@ import {
 } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
 import { type Facilities, sleep, systemFacilities } from './facilities.ts';
-import type { CaSource, Member, Transport } from './member.ts';
+import type { CaSource, ClientTransport, RemoteMember } from './member.ts';
 import { type KnownMember, Members } from './members.ts';
 import { RequestLimit } from './request-limit.ts';
 import { RetryBudget } from './retry-budget.ts';
@@ -99,7 +99,7 @@ export class Attempts {
   #isDisconnected = false;
 
   /** Connections are opened by the first call. @throws RegistryError `invalid_parameter` */
-  constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
+  constructor(transport: ClientTransport, addresses: readonly string[], settings: CallSettings = {}) {
     checkOptionNames(settings);
     this.facilities = settings.environment ?? systemFacilities;
     this.timeoutMs = atLeast(1, 'timeoutMs', settings.timeoutMs ?? defaultTimeoutMs);
@@ -141,7 +141,7 @@ export class Attempts {
   async call<Result>(
     options: CallOptions,
     rules: Rules<Result>,
-    attempt: (member: Member, options: CallOptions) => Promise<Result>,
+    attempt: (member: RemoteMember, options: CallOptions) => Promise<Result>,
   ): Promise<Result> {
     checkOptionNames(options);
     const { signal } = options;
@@ -177,7 +177,7 @@ export class Attempts {
   async #attempts<Result>(
     options: CallOptions,
     rules: Rules<Result>,
-    attempt: (member: Member, options: CallOptions) => Promise<Result>,
+    attempt: (member: RemoteMember, options: CallOptions) => Promise<Result>,
     stop: AbortSignal,
   ): Promise<Result> {
     const { waitMs = 0, isUnlimited = false } = rules;

@@ -3,26 +3,26 @@ import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Reachable } from './member.ts';
 
 /** Who a member says it is. A discovered address gets no token until it has named the expected member and cluster. */
-export interface Introduction {
+export interface MemberIntroduction {
   readonly node: string | null;
   readonly cluster_identity: string | null;
 }
 
 /** A member that needs a token names itself in its 401. @throws the given error if it is not such a 401 */
-function introductionIn(error: RegistryError): Introduction {
+function introductionIn(error: RegistryError): MemberIntroduction {
   if (error.code !== 'unauthorized' || typeof error.details?.node !== 'string') throw error;
-  return error.details as unknown as Introduction;
+  return error.details as unknown as MemberIntroduction;
 }
 
 /** @param options must have no token, because the address is not trusted yet */
-export function introductionOf(member: Reachable, options: CallOptions): Promise<Introduction> {
+export function introductionOf(member: Reachable, options: CallOptions): Promise<MemberIntroduction> {
   return member.status(options).catch(introductionIn);
 }
 
 /** Sends the token only if the member needs one, and is the expected one. */
 export function statusOfFound(
   member: Reachable,
-  expected: Introduction,
+  expected: MemberIntroduction,
   timeoutMs: number,
   token: () => Promise<string | undefined>,
 ): Promise<ClusterStatus> {

@@ -18,7 +18,7 @@ import type { SourceService } from '../../model/sources/sources.ts';
  * - `service_unavailable` if the request cannot have been carried out
  * - `outcome_unknown` if the request was sent and no response came back
  */
-export interface Member extends Omit<RegistryService, 'watch'>, ClusterService {
+export interface RemoteMember extends Omit<RegistryService, 'watch'>, ClusterService {
   watch(query: Partial<GroupedWatchQuery>, options?: ServedOptions): AsyncIterable<StreamedEvent>;
   readonly locks: LockService;
   readonly sources: SourceService;
@@ -32,12 +32,12 @@ export type CaSource = string | (() => string) | undefined;
 export const caIn = (source: CaSource): string | undefined => (typeof source === 'function' ? source() : source);
 
 /** The part of a member that is needed to choose among members. */
-export type Reachable = Pick<Member, 'status' | 'close'> & {
+export type Reachable = Pick<RemoteMember, 'status' | 'close'> & {
   health(options?: CallOptions): Promise<Pick<HealthReport, 'status'>>;
 };
 
 /** A protocol that members speak. */
-export interface Transport<M extends Reachable = Member> {
+export interface ClientTransport<M extends Reachable = RemoteMember> {
   /** The connection is opened by the first call. @throws RegistryError `invalid_parameter` */
   connect(address: string, ca?: CaSource): M;
   /** The address at which a member serves this protocol; empty if unknown. */

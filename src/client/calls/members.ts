@@ -2,8 +2,8 @@ import { backoffMs, jittered } from '../../base/backoff.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Facilities } from './facilities.ts';
-import { type Introduction, introductionOf, statusOfFound } from './introduction.ts';
-import type { Member, Reachable, Transport } from './member.ts';
+import { introductionOf, type MemberIntroduction, statusOfFound } from './introduction.ts';
+import type { ClientTransport, Reachable, RemoteMember } from './member.ts';
 import { warnFirst } from './warnings.ts';
 
 /** A member that failed is avoided for `firstRestMs`. The time doubles with each failure, up to `maxRestMs`. */
@@ -30,7 +30,7 @@ const searchAfterMs = 3_000;
 const outageMs = 30_000;
 
 /** A member as one client sees it. */
-export interface KnownMember<M extends Reachable = Member> {
+export interface KnownMember<M extends Reachable = RemoteMember> {
   readonly address: string;
   readonly member: M;
   /** Whether the user named this address. The other addresses were discovered through a member. */
@@ -64,8 +64,8 @@ export interface FoundMembers {
  * The members that a client knows, in a random order. The client uses the first member that works. So clients spread
  * over all members, and each client returns to its first member after an outage.
  */
-export class Members<M extends Reachable = Member> {
-  readonly #transport: Transport<M>;
+export class Members<M extends Reachable = RemoteMember> {
+  readonly #transport: ClientTransport<M>;
   readonly #facilities: Facilities;
   readonly #discoverEveryMs: number | null;
   readonly #token: (limitMs: number) => Promise<string | undefined>;
@@ -85,7 +85,7 @@ export class Members<M extends Reachable = Member> {
    * @throws RegistryError `invalid_parameter` for an address that the protocol cannot use
    */
   constructor(
-    transport: Transport<M>,
+    transport: ClientTransport<M>,
     addresses: readonly string[],
     discoverEveryMs: number | null,
     token: (limitMs: number) => Promise<string | undefined>,
@@ -220,7 +220,7 @@ export class Members<M extends Reachable = Member> {
     return Math.round(this.#facilities.monotonicMs() - sentAtMs);
   }
 
-  #isForeign(known: KnownMember<M>, { cluster_identity, node }: Introduction): boolean {
+  #isForeign(known: KnownMember<M>, { cluster_identity, node }: MemberIntroduction): boolean {
     return !known.isGiven && (cluster_identity !== this.#identity || node !== known.node);
   }
 

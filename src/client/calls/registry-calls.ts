@@ -57,7 +57,7 @@ import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
 import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 import { LockCalls } from './lock-calls.ts';
-import type { Member, Transport } from './member.ts';
+import type { ClientTransport, RemoteMember } from './member.ts';
 import type { KnownMember } from './members.ts';
 import { SourceCalls } from './source-calls.ts';
 import { warnOnce } from './warnings.ts';
@@ -89,7 +89,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
   readonly #watches: Watches;
 
   /** Connections are opened by the first call. @throws RegistryError `invalid_parameter` */
-  constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
+  constructor(transport: ClientTransport, addresses: readonly string[], settings: CallSettings = {}) {
     this.#attempts = new Attempts(transport, addresses, settings);
     this.#watches = new Watches(this.#attempts);
     this.locks = new LockCalls(this.#attempts);
@@ -164,7 +164,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
   #write<Result>(
     options: CallOptions,
     rules: Rules<Result>,
-    send: (member: Member, attempt: CallOptions) => Promise<Result>,
+    send: (member: RemoteMember, attempt: CallOptions) => Promise<Result>,
   ): Promise<Result> {
     const { idempotencyKey = newIdempotencyKey(this.facilities) } = options;
     return this.#attempts.call(options, rules, (member, attempt) => send(member, { ...attempt, idempotencyKey }));
@@ -361,7 +361,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
 
   async #read<Result>(
     options: ReadOptions,
-    attempt: (member: Member, options: ReadOptions) => Promise<Result>,
+    attempt: (member: RemoteMember, options: ReadOptions) => Promise<Result>,
   ): Promise<Result> {
     const { longPoll = options.hold, consistency } = options;
     if (!longPoll)

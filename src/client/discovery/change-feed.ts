@@ -9,7 +9,7 @@ export interface ViewChange {
   readonly before: InstanceRecord | null;
 }
 
-export interface Difference {
+export interface RecordChange {
   readonly before: InstanceRecord | null;
   readonly after: InstanceRecord | null;
 }
@@ -19,7 +19,7 @@ export interface Difference {
  * one. So a slow reader needs memory for at most one change per instance, and always ends up with the current state.
  */
 export class ChangeFeed {
-  readonly #differences = new Map<string, Difference>();
+  readonly #differences = new Map<string, RecordChange>();
   #wake: (() => void) | null = null;
   #end: { readonly error: unknown } | null = null;
 
@@ -71,7 +71,7 @@ export class ChangeFeed {
   }
 }
 
-function toChange({ before, after }: Difference): ViewChange | null {
+function toChange({ before, after }: RecordChange): ViewChange | null {
   if (after) return { type: before ? 'changed' : 'added', record: after, before };
   return before && { type: 'removed', record: before, before };
 }

@@ -1,5 +1,5 @@
 import type { Environment, InstanceRecord } from '../../model/records.ts';
-import type { Difference } from './change-feed.ts';
+import type { RecordChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 import { isIn, isUsed } from './own-environment.ts';
 
@@ -34,7 +34,7 @@ export class EnvironmentTable {
   }
 
   /** Takes the changes of one service, and returns the resulting changes of `shown`. */
-  update(name: string, differences: readonly Difference[]): Difference[] {
+  update(name: string, differences: readonly RecordChange[]): RecordChange[] {
     const { environment } = this.#scope;
     const countOf = (record: InstanceRecord | null) => Number(record !== null && isIn(record, environment));
     const hadOwn = this.#own.has(name);

@@ -1,7 +1,7 @@
 import type { InstanceRecord } from '../../model/records.ts';
 import { nearestRecords, preferenceOf } from '../../model/regions/nearest.ts';
 import { conditionOfRecord } from '../../model/traffic.ts';
-import type { Difference } from './change-feed.ts';
+import type { RecordChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 
 /** The instances of one service that have the same region and the same preference. */
@@ -27,7 +27,7 @@ export class NearestTable {
   }
 
   /** Takes the changes of one service in all regions, and returns the resulting changes of `shown`. */
-  update(name: string, differences: readonly Difference[]): Difference[] {
+  update(name: string, differences: readonly RecordChange[]): RecordChange[] {
     const earlier = this.#regionOf(name);
     for (const { before, after } of differences) {
       if (before) this.#count(before, -1);
@@ -61,13 +61,13 @@ export class NearestTable {
     else this.#groups.delete(record.name);
   }
 
-  #hide(name: string): Difference[] {
+  #hide(name: string): RecordChange[] {
     const records = this.shown.get(name);
     for (const { id } of records) this.shown.delete(name, id);
     return records.map((before) => ({ before, after: null }));
   }
 
-  #show(name: string, region: string | undefined): Difference[] {
+  #show(name: string, region: string | undefined): RecordChange[] {
     const records = this.#all.get(name).filter(({ datacenter }) => datacenter === region);
     for (const record of records) this.shown.set(record);
     return records.map((after) => ({ before: null, after }));

@@ -10,7 +10,7 @@ import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { AwaitedInstances } from './awaited-instances.ts';
-import { ChangeFeed, type Difference, type ViewChange } from './change-feed.ts';
+import { ChangeFeed, type RecordChange, type ViewChange } from './change-feed.ts';
 import { CopyTimes } from './copy-times.ts';
 import { checkedEnvironment, ownFilterOf } from './own-environment.ts';
 import { ReportedRecords } from './reported-records.ts';
@@ -129,7 +129,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     const hasHidden = (name: string) => (unfiltered ? unfiltered.#contents.held.has(name) : false);
     const scope = environment && { environment, hasHidden };
     this.#awaited = new AwaitedInstances(calls.facilities, keepMs, () => this.#dropOutdated());
-    const report = (difference: Difference) => this.#report(difference);
+    const report = (difference: RecordChange) => this.#report(difference);
     this.#contents = new ViewContents(filter, options.exceptSource, report, this.#awaited, scope);
     this.#unfiltered = unfiltered;
     if (unfiltered) unfiltered.#onChange = (name) => this.#contents.review(name);
@@ -460,7 +460,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#contents.dropExpired(this.#calls.facilities.monotonicMs());
   }
 
-  #report({ before, after }: Difference): void {
+  #report({ before, after }: RecordChange): void {
     for (const feed of this.#feeds) feed.note(before, after);
     this.#onChange?.((after ?? before)?.name ?? '');
     this.#notify();

@@ -5,7 +5,7 @@ import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { AwaitedInstances } from './awaited-instances.ts';
-import type { Difference } from './change-feed.ts';
+import type { RecordChange } from './change-feed.ts';
 import { EnvironmentTable, type ViewScope } from './environment-table.ts';
 import { InstanceTable } from './instance-table.ts';
 import { leaderAmong } from './leader.ts';
@@ -39,7 +39,7 @@ export class ViewContents {
   readonly watched: InstanceFilter;
   readonly #status: InstanceFilter['status'];
   readonly #exceptSource: string | undefined;
-  readonly #report: (difference: Difference) => void;
+  readonly #report: (difference: RecordChange) => void;
   readonly #scope: ViewScope | undefined;
   readonly #awaited: AwaitedInstances;
   #held = new InstanceTable();
@@ -60,7 +60,7 @@ export class ViewContents {
   constructor(
     filter: InstanceFilter,
     exceptSource: string | undefined,
-    report: (difference: Difference) => void,
+    report: (difference: RecordChange) => void,
     awaited: AwaitedInstances,
     scope?: ViewScope,
   ) {
@@ -246,7 +246,7 @@ export class ViewContents {
   }
 
   /** @param except the id of an instance to keep, because the caller is about to update it */
-  #dropUnconfirmed(place: Pick<InstanceRecord, 'name' | 'datacenter'>, except?: string): Difference[] {
+  #dropUnconfirmed(place: Pick<InstanceRecord, 'name' | 'datacenter'>, except?: string): RecordChange[] {
     if (this.#unconfirmed.size === 0 || !this.#unconfirmed.delete(keyOf(place))) return [];
     const dropped = this.#held
       .get(place.name)
@@ -255,7 +255,7 @@ export class ViewContents {
     return dropped.map((before) => ({ before, after: null }));
   }
 
-  #changed(name: string, differences: readonly Difference[]): void {
+  #changed(name: string, differences: readonly RecordChange[]): void {
     const used = this.#inEnvironment?.update(name, differences) ?? differences;
     for (const difference of this.#nearest?.update(name, used) ?? used) this.#report(difference);
   }

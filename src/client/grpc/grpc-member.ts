@@ -36,7 +36,7 @@ import { fromListSourcesResponse, fromOpenSourceResponse, toListSourcesRequest }
 import { toWatchRequest } from '../../wire/watch-messages.ts';
 import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
-import type { Member, Transport } from '../calls/member.ts';
+import type { ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError } from '../older-errors.ts';
 import { Channel } from './channel.ts';
 import {
@@ -51,10 +51,10 @@ import { withoutAlteredPuts } from './source-changes.ts';
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
 
 /** One member over gRPC. */
-export function grpcMember(channel: Channel): Member {
+export function grpcMember(channel: Channel): RemoteMember {
   const call = channel.call.bind(channel);
 
-  const member: Member = {
+  const member: RemoteMember = {
     async register(input, options) {
       const { warnings = [], ...result } = await call<RegistrationResult>(
         'Register',
@@ -167,7 +167,7 @@ export function grpcMember(channel: Channel): Member {
 
 /** Reads a service whose instances do not fit into one message. The result is at least as new as its revision. */
 async function getInPages(
-  member: Member,
+  member: RemoteMember,
   filter: InstanceFilter,
   options: ReadOptions,
 ): Promise<ReadResponse<readonly InstanceRecord[]>> {
@@ -186,7 +186,7 @@ async function getInPages(
   return { ...first, value: healthyFirst.all() };
 }
 
-export const grpcTransport: Transport = {
+export const grpcTransport: ClientTransport = {
   connect(address, ca) {
     const port = Number(/^(?:\[[0-9a-fA-F:.]+\]|[\w.-]+):(\d{1,5})$/.exec(address)?.[1] ?? 0);
     if (port >= 1 && port <= 65_535) return grpcMember(new Channel(address, ca));

@@ -22,7 +22,7 @@ interface Beat {
  * Sends the heartbeats of all instances of one client in few requests. Heartbeats that become due during a request form
  * the next batch.
  */
-export class HeartbeatBatches {
+export class HeartbeatSender {
   readonly #calls: Pick<RegistryCalls, 'heartbeats' | 'facilities'>;
   #waiting: Beat[] = [];
   #isSending = false;

@@ -6,7 +6,7 @@ import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { fetchTrusting } from './fetch-trusting.ts';
 
-export interface RestRequest {
+export interface OutgoingRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly query?: URLSearchParams;
@@ -28,7 +28,7 @@ export interface RestResponse {
   readonly body: unknown;
 }
 
-export type RequestOptions = CallOptions & { readonly ca?: CaSource };
+export type FetchOptions = CallOptions & { readonly ca?: CaSource };
 
 /** `fetch` fails with these reasons before a connection exists, so the member has not received the request. */
 const neverSent: ReadonlySet<string> = new Set([
@@ -89,7 +89,7 @@ export async function textOf({ body }: Response, signal: AbortSignal): Promise<s
 }
 
 /** @throws RegistryError the member's error, or `service_unavailable` or `outcome_unknown` as `Member` describes */
-export async function request(url: string, rest: RestRequest, options: RequestOptions): Promise<RestResponse> {
+export async function request(url: string, rest: OutgoingRequest, options: FetchOptions): Promise<RestResponse> {
   const ending = new Ending([options.signal], options.timeoutMs);
   try {
     const response = await send(url, rest, options, ending.signal);
@@ -110,8 +110,8 @@ const uncached = { cache: 'no-store' } as const;
 
 export function send(
   url: string,
-  { method, path, query, body, headers }: RestRequest,
-  { requestId, idempotencyKey, authToken, ca }: RequestOptions,
+  { method, path, query, body, headers }: OutgoingRequest,
+  { requestId, idempotencyKey, authToken, ca }: FetchOptions,
   signal: AbortSignal,
 ): Promise<Response> {
   const queryText = query?.toString() ?? '';
@@ -148,7 +148,7 @@ export function read(
   url: string,
   { status, headers }: Response,
   text: string,
-  { expects, returns = [] }: Pick<RestRequest, 'expects' | 'returns'> = {},
+  { expects, returns = [] }: Pick<OutgoingRequest, 'expects' | 'returns'> = {},
 ): RestResponse {
   const body = parse(text);
   const retryAfterSeconds = secondsIn(headers.get('retry-after'));

@@ -24,22 +24,22 @@ import type {
   ServiceSummary,
 } from '../../model/service.ts';
 import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../model/sources/sources.ts';
-import type { CaSource, Member, Transport } from '../calls/member.ts';
+import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
 import { isRejected, withOptional } from './optional-fields.ts';
-import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
+import { failureOf, type OutgoingRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
 
 const claimFields = ['state', 'ttl'] as const;
 
 /** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
-function restMember(given: string, ca: CaSource): Member {
+function restMember(given: string, ca: CaSource): RemoteMember {
   const address = new MemberUrl(given);
 
-  async function respond(options: CallOptions = {}, rest: RestRequest): Promise<RestResponse> {
+  async function respond(options: CallOptions = {}, rest: OutgoingRequest): Promise<RestResponse> {
     const url = address.current;
     try {
       return await request(url, rest, { ...options, ca });
@@ -51,14 +51,14 @@ function restMember(given: string, ca: CaSource): Member {
     }
   }
 
-  async function call<Body>(options: CallOptions | undefined, rest: RestRequest): Promise<Body> {
+  async function call<Body>(options: CallOptions | undefined, rest: OutgoingRequest): Promise<Body> {
     return (await respond(options, rest)).body as Body;
   }
 
   /** A read of the registry's state. @throws RegistryError also if it is another program's response */
   async function get<Value>(
     options: ReadOptions = {},
-    { query = new URLSearchParams(), ...rest }: Omit<RestRequest, 'method'>,
+    { query = new URLSearchParams(), ...rest }: Omit<OutgoingRequest, 'method'>,
     valueIn = (response: RestResponse) => response.body as Value,
   ): Promise<ReadResponse<Value>> {
     const response = await respond(options, { method: 'GET', query: withReadOptions(query, options), ...rest });
@@ -269,7 +269,7 @@ function restMember(given: string, ca: CaSource): Member {
  */
 const eventStream = { accept: 'text/event-stream, application/json' } as const;
 
-export const restTransport: Transport = {
+export const restTransport: ClientTransport = {
   connect(address, ca) {
     // A URL with a password is rejected, because error messages show the URL.
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);

@@ -30,14 +30,17 @@ export function expressionOf(pattern: string): RegExp {
 }
 
 /** One claim that a rule demands. */
-export interface Condition {
+export interface ClaimCondition {
   readonly path: readonly string[];
   /** One of these values must match. They are not validated yet. */
   readonly alternatives: readonly unknown[];
 }
 
 /** Flattens nested patterns. An empty map stays as a value, so that `problemOf` reports it. */
-export function conditionsOf(claims: Readonly<Record<string, unknown>>, parent: readonly string[] = []): Condition[] {
+export function conditionsOf(
+  claims: Readonly<Record<string, unknown>>,
+  parent: readonly string[] = [],
+): ClaimCondition[] {
   return Object.entries(claims).flatMap(([claim, value]) => {
     const path = [...parent, claim];
     if (isMap(value) && Object.keys(value).length > 0) return conditionsOf(value, path);
@@ -49,7 +52,7 @@ export function conditionsOf(claims: Readonly<Record<string, unknown>>, parent: 
 export const literalOf = (pattern: unknown): string => String(pattern).replace(placeholder, '').replaceAll('*', '');
 
 /** Returns why a condition is invalid, or `null`. Any text is valid, because earlier releases started with any text. */
-export function problemOf({ alternatives }: Condition): string | null {
+export function problemOf({ alternatives }: ClaimCondition): string | null {
   if (alternatives.length === 0) return 'an empty list never matches; name at least one value';
   for (const value of alternatives) {
     if (typeof value === 'number' && !Number.isSafeInteger(value)) {

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../raft/types.ts';
-import type { HistoryPage, HistoryRequest } from '../../transport/transport.ts';
+import type { HistoryPageMessage, HistoryRequest } from '../../transport/transport.ts';
 import { decodeEvents, encodeEvents } from '../event-page.ts';
 import type { EventArchive } from './event-archive.ts';
 
@@ -12,7 +12,7 @@ export const askNextMemberMs = 2_000;
 const maxWaitMs = 60_000;
 
 interface Peers {
-  send(to: NodeId, message: HistoryRequest | HistoryPage): void;
+  send(to: NodeId, message: HistoryRequest | HistoryPageMessage): void;
   dropped(peer: NodeId, reason: string): void;
 }
 
@@ -46,7 +46,7 @@ export class HistoryCopier {
     if (peer !== undefined) this.#host.send(peer, { type: 'history-request', revision });
   }
 
-  receive(from: NodeId, message: HistoryRequest | HistoryPage): void {
+  receive(from: NodeId, message: HistoryRequest | HistoryPageMessage): void {
     const busy = this.#busy[message.type];
     if (busy.has(from)) return;
     busy.add(from);
@@ -61,7 +61,7 @@ export class HistoryCopier {
     if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodeEvents(events)) });
   }
 
-  async #store({ data }: HistoryPage): Promise<void> {
+  async #store({ data }: HistoryPageMessage): Promise<void> {
     await this.#archive.prepend(decodeEvents(Buffer.from(data).toString()));
   }
 }

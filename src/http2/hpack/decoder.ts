@@ -1,6 +1,6 @@
 import { ConnectionError, errorCode } from '../errors.ts';
 import { huffmanDecode } from './huffman.ts';
-import { DynamicTable, defaultTableBytes, type Field, sizeOf, staticTable } from './tables.ts';
+import { DynamicTable, defaultTableBytes, type FieldLine, sizeOf, staticTable } from './tables.ts';
 
 /** A block that decodes to more than this is an attack: it repeats short references to long fields (an HPACK bomb). */
 const harmfulBytes = 1024 * 1024;
@@ -24,10 +24,10 @@ export class HpackDecoder {
    * @returns `null` if the fields exceed the limit. The dynamic table is updated even then.
    * @throws ConnectionError
    */
-  decode(block: Buffer, maxBytes = Number.POSITIVE_INFINITY): Field[] | null {
+  decode(block: Buffer, maxBytes = Number.POSITIVE_INFINITY): FieldLine[] | null {
     this.#block = block;
     this.#at = 0;
-    const fields: Field[] = [];
+    const fields: FieldLine[] = [];
     let bytes = 0;
     let mayResize = true;
     while (this.#at < block.length) {
@@ -54,14 +54,14 @@ export class HpackDecoder {
     this.#table.resize(bytes);
   }
 
-  #indexed(index: number): Field {
+  #indexed(index: number): FieldLine {
     const field = index > staticTable.length ? this.#table.at(index - staticTable.length - 1) : staticTable[index - 1];
     if (!field) throw broken('there is no field with this index');
     return field;
   }
 
   /** Reads a literal field: with incremental indexing, without indexing, or never indexed (section 6.2). */
-  #literal(first: number): Field {
+  #literal(first: number): FieldLine {
     const isIndexed = (first & 0x40) !== 0;
     const index = this.#integer(isIndexed ? 6 : 4);
     const name = index === 0 ? this.#string() : this.#indexed(index).name;

@@ -1,6 +1,6 @@
 import type { Output } from '../output.ts';
 import { huffmanLength, huffmanWrite } from './huffman.ts';
-import { DynamicTable, defaultTableBytes, type Field, staticTable } from './tables.ts';
+import { DynamicTable, defaultTableBytes, type FieldLine, staticTable } from './tables.ts';
 
 const staticNames = new Map<string, number>();
 const staticFields = new Map<string, Map<string, number>>();
@@ -15,8 +15,8 @@ export class HpackEncoder {
   /**
    * The fields that are added to the dynamic table, and later sent as indexes. They are compared by object identity.
    */
-  readonly #repeated: ReadonlySet<Field>;
-  readonly #numbers = new Map<Field, number>();
+  readonly #repeated: ReadonlySet<FieldLine>;
+  readonly #numbers = new Map<FieldLine, number>();
   readonly #table = new DynamicTable((field) => this.#numbers.delete(field));
   /** The number of fields that were ever added to the dynamic table. */
   #entered = 0;
@@ -25,7 +25,7 @@ export class HpackEncoder {
   #resized: { smallest: number; last: number } | null = null;
 
   /** @param huffman enables Huffman coding, which makes blocks shorter but takes more CPU time */
-  constructor(repeated: ReadonlySet<Field>, huffman = false) {
+  constructor(repeated: ReadonlySet<FieldLine>, huffman = false) {
     this.#repeated = repeated;
     this.#huffman = huffman;
   }
@@ -38,7 +38,7 @@ export class HpackEncoder {
     this.#table.resize(bytes);
   }
 
-  encode(fields: readonly Field[], out: Output): void {
+  encode(fields: readonly FieldLine[], out: Output): void {
     if (this.#resized) {
       const { smallest, last } = this.#resized;
       if (smallest < last) writeInteger(out, 0x20, 5, smallest);
@@ -48,7 +48,7 @@ export class HpackEncoder {
     for (const field of fields) this.#encode(field, out);
   }
 
-  #encode(field: Field, out: Output): void {
+  #encode(field: FieldLine, out: Output): void {
     const number = this.#numbers.get(field);
     if (number !== undefined) {
       writeInteger(out, 0x80, 7, staticTable.length + this.#entered - number);

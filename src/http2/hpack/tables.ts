@@ -1,11 +1,11 @@
 /** A field line: a header, a trailer or a pseudo-header field such as `:path`. Values are Latin-1, one character a byte. */
-export interface Field {
+export interface FieldLine {
   readonly name: string;
   readonly value: string;
 }
 
 /** The static table of RFC 7541, appendix A. HPACK gives its first field the index 1. */
-export const staticTable: readonly Field[] = `
+export const staticTable: readonly FieldLine[] = `
 :authority
 :method GET
 :method POST
@@ -77,19 +77,19 @@ www-authenticate`
 export const defaultTableBytes = 4_096;
 
 /** Returns the size that a field takes in the dynamic table (section 4.1). */
-export function sizeOf({ name, value }: Field): number {
+export function sizeOf({ name, value }: FieldLine): number {
   return name.length + value.length + 32;
 }
 
 /** The dynamic table of HPACK (RFC 7541, section 2.3.2). */
 export class DynamicTable {
   /** The fields in the table, oldest first. */
-  readonly #fields: Field[] = [];
+  readonly #fields: FieldLine[] = [];
   #bytes = 0;
   #maxBytes = defaultTableBytes;
-  readonly #onEvict: ((field: Field) => void) | undefined;
+  readonly #onEvict: ((field: FieldLine) => void) | undefined;
 
-  constructor(onEvict?: (field: Field) => void) {
+  constructor(onEvict?: (field: FieldLine) => void) {
     this.#onEvict = onEvict;
   }
 
@@ -102,12 +102,12 @@ export class DynamicTable {
   }
 
   /** @param position counts from the newest field, which is 0 */
-  at(position: number): Field | undefined {
+  at(position: number): FieldLine | undefined {
     return this.#fields[this.#fields.length - 1 - position];
   }
 
   /** @returns whether the field fits. A field that is larger than the table empties the table (section 4.4). */
-  add(field: Field): boolean {
+  add(field: FieldLine): boolean {
     const bytes = sizeOf(field);
     this.#evictTo(this.#maxBytes - bytes);
     if (bytes > this.#maxBytes) return false;

@@ -3,7 +3,7 @@ import { memberIds } from '../../raft/membership.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { encodeCapture } from '../../registry/snapshot.ts';
-import { encodeSnapshotFile, type Origin } from '../../storage/snapshot-file.ts';
+import { encodeSnapshotFile, type SnapshotOrigin } from '../../storage/snapshot-file.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { RestoreOptions } from '../context/settings.ts';
 import type { Fingerprints } from './fingerprints.ts';
@@ -27,7 +27,7 @@ export interface RecordedOptions extends RestoreOptions {
  * What a restore needs to start a member like a member of the old cluster. It has no secrets. Backups of earlier releases lack
  * these fields.
  */
-export interface BackupOrigin extends Origin, RecordedOptions {
+export interface BackupOrigin extends SnapshotOrigin, RecordedOptions {
   readonly savedBy?: NodeId;
   readonly members?: readonly MemberPlace[];
 }

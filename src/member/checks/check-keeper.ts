@@ -37,7 +37,7 @@ import type { ReplicatedLog } from '../log/replicated-log.ts';
 import { withOrigin } from './check-origin.ts';
 import type { CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';
-import { nobodyProbes, type Observation, ProbeRunner } from './probe-runner.ts';
+import { type CheckObservation, nobodyProbes, ProbeRunner } from './probe-runner.ts';
 import { Probers, type WorkingMember } from './probers.ts';
 import { McpFindingsWriter } from './tools-update.ts';
 
@@ -249,7 +249,7 @@ export class CheckKeeper {
     return result !== null && this.#reportOf(duty, result, true) !== null;
   }
 
-  #noteOwnProbe(duty: Duty, { own, wasProbed }: Observation): void {
+  #noteOwnProbe(duty: Duty, { own, wasProbed }: CheckObservation): void {
     if (own?.mcp) void this.#mcpFindings.store(duty, this.#instanceOf(duty.leaseId), own.mcp, this.#nowMs);
     // A lookup that fails on every member, for example, is no failure of this member.
     const hasFailed = own?.status === 'unknown' && (own.isMemberFailure || wasProbed);

@@ -21,7 +21,7 @@ const overdueMs = 1_000;
 export const nobodyProbes = 'No member can probe this check.';
 
 /** What the members have found out about a check in one turn. */
-export interface Observation {
+export interface CheckObservation {
   /** The status is `unknown` if there is no result. The output then says why. */
   readonly result: CheckResult;
   /** Whether the result is a failure that may remove the instance. */
@@ -48,7 +48,7 @@ export class ProbeRunner {
    * @param changesState returns whether a failure with this output would change the state, in which case it needs a
    *   confirmation. It gets no output while the probe is still waiting.
    */
-  async observe(duty: Duty, changesState: (output?: string) => boolean): Promise<Observation> {
+  async observe(duty: Duty, changesState: (output?: string) => boolean): Promise<CheckObservation> {
     const needsConfirmation = (output?: string) => (duty.failures + 1) % confirmEvery === 0 || changesState(output);
     let helpers: NodeId[] | undefined;
     let askedEarly: Promise<CheckResult> | undefined;

@@ -33,7 +33,7 @@ import { clockEntryMs, maxTickCreditMs, ticksOf } from '../context/settings.ts';
 import { DeadlineWheel } from './deadline-wheel.ts';
 import { LeaseClockMonitor } from './lease-clock-monitor.ts';
 import type { ServedTime } from './served-time.ts';
-import { type Fate, SilenceWatch } from './silence-watch.ts';
+import { type ExpiryDecision, SilenceWatch } from './silence-watch.ts';
 import { SlowPeriods } from './slow-periods.ts';
 
 /**
@@ -234,7 +234,7 @@ export class LeaseKeeper {
       if (!next) continue;
       const { atLeaseMs, heartbeatIndex } = next;
       if (atLeaseMs <= leadership.nowMs) {
-        let to: Fate | 'removed' = 'kept';
+        let to: ExpiryDecision | 'removed' = 'kept';
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
         // loss.
         if (next.isFinal || cleanMs >= next.leastMs) to = fateOf(leadership, state, leaseId, next);
@@ -254,7 +254,7 @@ function fateOf(
   state: RegistryState,
   leaseId: number,
   due: Deadline,
-): Fate | 'removed' {
+): ExpiryDecision | 'removed' {
   const instance = state.catalog.headerOfLease(leaseId);
   return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }

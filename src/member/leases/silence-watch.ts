@@ -19,7 +19,7 @@ const givingUpMs = 900_000;
  * What happens to an instance whose `unhealthy_after` has passed. It is `kept` if it is presumed already, and `undecided`
  * until the hosts have been counted.
  */
-export type Fate = 'unhealthy' | 'presumed' | 'kept' | 'undecided';
+export type ExpiryDecision = 'unhealthy' | 'presumed' | 'kept' | 'undecided';
 
 /**
  * Runs on the leader, records the beginning and the end of a mass silence, and decides which instances keep their traffic
@@ -52,7 +52,7 @@ export class SilenceWatch {
   }
 
   /** @param dueMs when the `unhealthy_after` of the instance passed */
-  fateOf(instance: Row, dueMs: number, state: RegistryState, nowMs: number): Fate {
+  fateOf(instance: Row, dueMs: number, state: RegistryState, nowMs: number): ExpiryDecision {
     if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
     this.#count(state, nowMs);
     const silence = state.massSilence;

@@ -13,7 +13,7 @@ export interface CallLimits {
 }
 
 /** What this member knows at the moment. */
-export interface Position {
+export interface LogProgress {
   readonly leaderId: NodeId | null;
   readonly isLeader: boolean;
   readonly term: number;
@@ -22,7 +22,7 @@ export interface Position {
   readonly hasLeft: boolean;
 }
 
-export interface Caller<Result> {
+export interface Resolvers<Result> {
   resolve(result: Result): void;
   fail(error: RegistryError): void;
 }

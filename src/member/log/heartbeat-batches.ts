@@ -5,7 +5,7 @@ import type { RegistryError } from '../../model/errors.ts';
 import { freshMs } from '../../model/leases/heartbeat-delays.ts';
 import type { CommandResult, RenewedLease } from '../../model/machine.ts';
 import { type ClientCommand, maxLeasesPerCommand } from '../../registry/commands.ts';
-import type { Caller } from './call-types.ts';
+import type { Resolvers } from './call-types.ts';
 import { HeartbeatPace } from './heartbeat-pace.ts';
 import { gatherMs, SharedPeriods } from './shared-periods.ts';
 
@@ -24,7 +24,7 @@ const leasesPerTurn = 256;
 /** The approximate size of one heartbeat in a client's request. */
 const bytesPerHeartbeat = 64;
 
-interface Renewer extends Caller<readonly (RenewedLease | null)[]> {
+interface Renewer extends Resolvers<readonly (RenewedLease | null)[]> {
   readonly leaseIds: readonly number[];
   readonly sender: string | undefined;
   /** The wait of these heartbeats does not slow the lease clock before this time. */
@@ -37,7 +37,7 @@ interface BatchParts {
   readonly clock: Clock;
   readonly backlog: Backlog;
   /** Sends a command to the log without delay. The caller gets exactly one result or error. */
-  send(command: ClientCommand, caller: Caller<CommandResult>): void;
+  send(command: ClientCommand, caller: Resolvers<CommandResult>): void;
   /** Whether a failed command shows an overload. Without a leader, or at a member that has failed, it does not. */
   isLoadToBlame(): boolean;
   isLeader(): boolean;
@@ -122,7 +122,7 @@ export class HeartbeatBatches {
       const nowMs = clock.monotonicMs();
       for (const { sender } of renewers) this.#pace.answered(sender, nowMs);
     };
-    const caller: Caller<CommandResult> = {
+    const caller: Resolvers<CommandResult> = {
       resolve: (result) => {
         end();
         const leases = result.type === 'heartbeats' ? result.leases : [];

@@ -5,7 +5,7 @@ import type { CommandResult, RenewedLease } from '../../model/machine.ts';
 import type { NodeId, ReadState } from '../../raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import type { ForwardCommands, ForwardRejected } from '../../transport/transport.ts';
-import type { CallLimits, Position } from './call-types.ts';
+import type { CallLimits, LogProgress } from './call-types.ts';
 import { HeartbeatBatches } from './heartbeat-batches.ts';
 import { PendingReads } from './pending-reads.ts';
 import { PendingWrites } from './pending-writes.ts';
@@ -27,7 +27,7 @@ export class PendingCalls {
 
   /** @param wake schedules a turn. Without it, heartbeats that wait for the pace leave in the next tick */
   constructor(
-    position: Position,
+    position: LogProgress,
     limits: CallLimits,
     clock: Clock,
     random: Random,

@@ -2,10 +2,10 @@ import type { Clock, Random } from '../../base/clock.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ReadState } from '../../raft/types.ts';
 import { noLeader, unconfirmed } from './call-errors.ts';
-import type { Caller, Position } from './call-types.ts';
+import type { LogProgress, Resolvers } from './call-types.ts';
 import { isUpToDate } from './replicated-log.ts';
 
-interface Reader extends Caller<void> {
+interface Reader extends Resolvers<void> {
   /** The read waits until this time even if there is no leader or this member is not up to date. */
   readonly patientUntilMs: number;
   readonly deadlineMs: number;
@@ -27,7 +27,7 @@ interface ReadRow {
 
 /** The linearizable reads that wait for a read index, and then until this member has applied that index. */
 export class PendingReads {
-  readonly #position: Position;
+  readonly #position: LogProgress;
   readonly #clock: Clock;
   /** All rows by their context, in the order of their arrival. */
   readonly #rows = new Map<number, ReadRow>();
@@ -44,7 +44,7 @@ export class PendingReads {
   #nextContext: number;
   #caughtUpAtMs: number | null = null;
 
-  constructor(position: Position, clock: Clock, random: Random) {
+  constructor(position: LogProgress, clock: Clock, random: Random) {
     this.#position = position;
     this.#clock = clock;
     // The first context is random, so that a response to an earlier process of this member cannot match (read context

@@ -6,7 +6,7 @@ import { type ClientCommand, encodeCommand } from '../../registry/commands.ts';
 import { decisionIndexOf, isAttemptAfter, isProvisional } from '../../registry/drains/attempts.ts';
 import type { ForwardCommands, ForwardRejected } from '../../transport/transport.ts';
 import { errorFrom, noLeader, outcomeUnknown, overloaded } from './call-errors.ts';
-import type { Caller, CallLimits, Position } from './call-types.ts';
+import type { CallLimits, LogProgress, Resolvers } from './call-types.ts';
 import { ruleOf } from './command-rules.ts';
 import { maxEntriesMissed } from './proposals.ts';
 import type { AppliedWrite } from './replicated-log.ts';
@@ -25,7 +25,7 @@ const fewWrites = 8;
 /** A command on its way into the log. Its id is the request id. */
 interface WriteRow {
   readonly id: string;
-  readonly callers: Caller<CommandResult>[];
+  readonly callers: Resolvers<CommandResult>[];
   readonly command: ClientCommand;
   readonly bytes: Uint8Array;
   readonly memoryBytes: number;
@@ -47,7 +47,7 @@ interface WriteRow {
  * its entry. If it is lost or sent back, it is sent again at the next tick with the same request id.
  */
 export class PendingWrites {
-  readonly #position: Position;
+  readonly #position: LogProgress;
   readonly #limits: CallLimits;
   readonly #clock: Clock;
   /** All rows by their request id, in the order of their arrival. */
@@ -61,18 +61,18 @@ export class PendingWrites {
   /** The estimated memory of all rows. */
   #usedBytes = 0;
   /** The leader to which the sent rows went. */
-  #leader: Pick<Position, 'leaderId' | 'term'> = { leaderId: null, term: 0 };
+  #leader: Pick<LogProgress, 'leaderId' | 'term'> = { leaderId: null, term: 0 };
   readonly #bootId: string;
   #requests = 0;
 
-  constructor(position: Position, limits: CallLimits, clock: Clock, random: Random) {
+  constructor(position: LogProgress, limits: CallLimits, clock: Clock, random: Random) {
     this.#position = position;
     this.#limits = limits;
     this.#clock = clock;
     this.#bootId = random.hex(16);
   }
 
-  add(command: ClientCommand, timeoutMs: number, caller: Caller<CommandResult>, requestId?: string): void {
+  add(command: ClientCommand, timeoutMs: number, caller: Resolvers<CommandResult>, requestId?: string): void {
     const id = requestId ?? `${this.#bootId}-${(this.#requests++).toString(36)}`;
     const memoryBytes = ruleOf(command).memoryOf(command);
     // A client repeated its request while the first one is in progress.

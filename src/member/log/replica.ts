@@ -6,7 +6,7 @@ import { payloadBytes } from '../../raft/log.ts';
 import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import type { Position } from './call-types.ts';
+import type { LogProgress } from './call-types.ts';
 import { LagDetector } from './lag-detector.ts';
 import { PendingCalls } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
@@ -34,7 +34,7 @@ interface ReplicaParts {
  * schedules a turn. A turn does all the work, in phases that have time limits, so that sockets and timers never wait
  * long.
  */
-export class Replica implements ReplicatedLog, Position {
+export class Replica implements ReplicatedLog, LogProgress {
   readonly calls: PendingCalls;
   readonly stored: StoredState;
   readonly lag = new LagDetector();

@@ -1,6 +1,6 @@
 import { allDatacenters } from '../../model/regions/datacenters.ts';
 import type { ServedOptions, Watcher } from '../../model/service.ts';
-import type { Follower, Following } from '../../model/xds/following.ts';
+import type { Following, Subscriber } from '../../model/xds/following.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
@@ -9,7 +9,7 @@ import type { WatchHub } from './watch-hub.ts';
 
 interface Subscription {
   readonly watch: Watch;
-  readonly followers: Set<Follower>;
+  readonly followers: Set<Subscriber>;
 }
 
 /**
@@ -31,7 +31,7 @@ export class XdsFollowers {
   }
 
   /** See `CompatService.follow`. */
-  async add(follower: Follower, given: ServedOptions): Promise<Following> {
+  async add(follower: Subscriber, given: ServedOptions): Promise<Following> {
     const options: ServedOptions = { ...given, consistency: 'stale' };
     await this.#readiness.ready(options);
     const { client, signal, keep } = options;
@@ -67,10 +67,10 @@ export class XdsFollowers {
     };
   }
 
-  #subscribe(service: string, follower: Follower): void {
+  #subscribe(service: string, follower: Subscriber): void {
     let subscription = this.#subscriptions.get(service);
     if (!subscription) {
-      const followers = new Set<Follower>();
+      const followers = new Set<Subscriber>();
       subscription = { watch: this.#watch([service], { isShared: true }), followers };
       this.#subscriptions.set(service, subscription);
       this.#onChanges(subscription.watch, (error) => {
@@ -83,7 +83,7 @@ export class XdsFollowers {
     subscription.followers.add(follower);
   }
 
-  #unsubscribe(service: string, follower: Follower): void {
+  #unsubscribe(service: string, follower: Subscriber): void {
     const subscription = this.#subscriptions.get(service);
     if (!subscription?.followers.delete(follower) || subscription.followers.size > 0) return;
     this.#subscriptions.delete(service);

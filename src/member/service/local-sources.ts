@@ -13,11 +13,11 @@ import type {
   ValidChange,
 } from '../../model/sources/sources.ts';
 import {
+  type ItemRefusal,
   maxSourceTextCharacters,
   parseOpenSource,
   parseSourceChange,
   parseSourceKey,
-  type SourceRefusal,
   withoutRefused,
 } from '../../model/validation/source-requests.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
@@ -87,7 +87,7 @@ export class LocalSources implements SourceService {
     // A cluster can get the name of one of its remote sources by a restart. The holder learns why when it opens again.
     if (name === this.#context.settings.datacenter && this.#context.state.copies.of(name))
       throw sourceError(name, { type: 'source-refused', cause: 'lease-ended' });
-    const refused: SourceRefusal[] = [];
+    const refused: ItemRefusal[] = [];
     const puts = withoutRefused(change.put, (each) => putOfInstance(name, each), refused);
     const quota = this.#parts.quotas.limit;
     const command = {

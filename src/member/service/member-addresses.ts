@@ -18,7 +18,7 @@ type Registry = Pick<LocalRegistry, 'getInstances' | 'history'>;
  * addresses normally come from the members' reports, which are lost in a restart. The address of a member that has not
  * reported since is taken from its instance in the registry.
  */
-export class MemberAddresses {
+export class RestAddresses {
   readonly #cluster: Pick<LocalCluster, 'restAddresses'>;
   readonly #registry: Registry;
   readonly #nowMs: () => number;

@@ -343,10 +343,10 @@ export type FindingCode = keyof typeof describe;
 
 export const findingCodes = Object.keys(describe) as readonly FindingCode[];
 
-export type Facts<Code extends FindingCode> =
+export type FindingFacts<Code extends FindingCode> =
   Parameters<(typeof describe)[Code]> extends [Ids, ...infer Rest] ? Rest : [];
 
-export function finding<Code extends FindingCode>(code: Code, members: Ids, ...facts: Facts<Code>): Finding {
+export function finding<Code extends FindingCode>(code: Code, members: Ids, ...facts: FindingFacts<Code>): Finding {
   const sentences = describe[code] as (members: Ids, ...facts: readonly unknown[]) => string;
   return { code, members, message: sentences(members, ...facts) };
 }

@@ -19,7 +19,7 @@ export const callFailures = ['connection', 'certificate', 'reset', 'timeout', '5
 
 export type CallFailure = (typeof callFailures)[number];
 
-export interface Caller {
+export interface CallingService {
   /** The service in whose name the caller reports. */
   readonly name: string;
   /** The id of the caller's instance. It tells the processes of one service apart, and need not be listed. */
@@ -44,13 +44,13 @@ export interface InstanceCalls {
 
 /** A report has the called instances of each service at which a call has failed. */
 export interface CallReport {
-  readonly caller: Caller;
+  readonly caller: CallingService;
   readonly instances: readonly InstanceCalls[];
 }
 
 /** What one caller has reported last about one instance. The times are on the wall clock of the receiving member. */
 export interface StoredCallReport extends InstanceCalls {
-  readonly caller: Caller;
+  readonly caller: CallingService;
   /** The address from which the report came. */
   readonly address: string;
   readonly atMs: number;
@@ -82,5 +82,5 @@ export interface CallReports {
   /** Returns at most one call report for each pair of a caller and an instance of the service. */
   about(service: string): Iterable<StoredCallReport>;
   /** Returns the call reports of one caller about all services. */
-  from(caller: Caller): Iterable<StoredCallReport>;
+  from(caller: CallingService): Iterable<StoredCallReport>;
 }

@@ -3,13 +3,13 @@
 import { type Check, type CheckType, type ProbedType, thresholdFields } from './checks.ts';
 
 /** What a probe connects to. Without a target of its own, a check uses the named interface, or any one that has a port. */
-export type TargetRule =
+export type TargetSpec =
   | { readonly form: 'url'; readonly interface: string; readonly examplePath: string }
   | { readonly form: 'address'; readonly interface?: string; readonly pattern: RegExp };
 
 interface Kind<Type extends CheckType> {
   readonly options: readonly (keyof Check)[];
-  readonly target: Type extends ProbedType ? TargetRule : null;
+  readonly target: Type extends ProbedType ? TargetSpec : null;
 }
 
 const tlsOptions = ['tls_skip_verify', 'tls_server_name'] as const;

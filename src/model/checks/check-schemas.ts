@@ -4,7 +4,7 @@ import { RegistryError } from '../errors.ts';
 import { maxTtlSeconds } from '../lease-times.ts';
 import { hostedCheckKinds, maxHostedChecks } from '../nodes/hosted.ts';
 import type { Ttl } from '../records.ts';
-import { checkKinds, type TargetRule } from './check-kinds.ts';
+import { checkKinds, type TargetSpec } from './check-kinds.ts';
 import { type Check, type CheckBody, checkStatuses, checkTypes, maxChecks, maxThreshold } from './checks.ts';
 
 const defaultIntervalSeconds = 10;
@@ -168,12 +168,12 @@ function checkThresholds({ failures_before_warning = 1, failures_before_critical
   throw wrong('failures_before_warning', problem);
 }
 
-function targetOf(rule: TargetRule, body: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
+function targetOf(rule: TargetSpec, body: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
   return rule.form === 'url' ? urlOf(rule, body, interfaces, wrong) : addressOf(rule, body, interfaces, wrong);
 }
 
 function urlOf(
-  rule: TargetRule & { form: 'url' },
+  rule: TargetSpec & { form: 'url' },
   { type, target }: CheckBody,
   interfaces: Interfaces,
   wrong: Wrong,
@@ -202,7 +202,7 @@ function urlOf(
 }
 
 function addressOf(
-  rule: TargetRule & { form: 'address' },
+  rule: TargetSpec & { form: 'address' },
   { target }: CheckBody,
   interfaces: Interfaces,
   wrong: Wrong,

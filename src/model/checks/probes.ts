@@ -8,7 +8,7 @@ export interface Registrant extends Omit<CheckOrigin, 'member'> {
 }
 
 /** The verdict `local` allows a target only because the client runs on this machine. Other machines cannot probe that target. */
-export type Verdict = 'allowed' | 'local' | { readonly refusal: string };
+export type TargetVerdict = 'allowed' | 'local' | { readonly refusal: string };
 
 /** Connects to the targets of checks. The simulator has its own implementation. */
 export interface Probes {
@@ -18,7 +18,7 @@ export interface Probes {
    */
   probe(check: Check, registrant: Registrant): Promise<ProbeResult | null>;
   /** Applies the target rule without connecting. Returns `null` if this member cannot do so at the moment. */
-  vet(check: Check, registrant: Registrant): Promise<Verdict | null>;
+  vet(check: Check, registrant: Registrant): Promise<TargetVerdict | null>;
   /** Sets the ports of all members, which no probe may reach. An empty host stands for this machine. */
   avoid(ports: readonly Endpoint[]): void;
   close(): void;

@@ -6,7 +6,7 @@ import { type Condition, choiceOf, conditionOf, conditionOfRecord, never } from 
 import { maxDistance } from './datacenters.ts';
 
 /** Both fields are absent for a local instance. */
-export type Place = Pick<Registration, 'datacenter' | 'distance'>;
+export type RegionDistance = Pick<Registration, 'datacenter' | 'distance'>;
 
 /**
  * Returns how much an instance is preferred; a lower number wins. The order is: local `up`, local `unknown`, remote
@@ -14,7 +14,7 @@ export type Place = Pick<Registration, 'datacenter' | 'distance'>;
  * `unknown` comes before remote `up`, because a restart of the registry must not send all traffic abroad.
  * @returns `never` for an instance that is no reason to choose its region
  */
-export function preferenceOf(condition: Condition, { datacenter, distance = 0 }: Place): number {
+export function preferenceOf(condition: Condition, { datacenter, distance = 0 }: RegionDistance): number {
   if (choiceOf(condition, 'dns') === never) return never;
   const isRemote = datacenter !== undefined;
   const step = condition.drain === null ? (isRemote ? 2 : 0) + (condition.health === 'unknown' ? 1 : 0) : 4;
@@ -37,7 +37,11 @@ export function nearestRecords(records: readonly InstanceRecord[]): readonly Ins
 }
 
 /** Regions with the same distance are ordered by name. If no region has a usable instance, the local region is chosen. */
-function inNearest<T>(all: readonly T[], condition: (item: T) => Condition, placeOf: (item: T) => Place): readonly T[] {
+function inNearest<T>(
+  all: readonly T[],
+  condition: (item: T) => Condition,
+  placeOf: (item: T) => RegionDistance,
+): readonly T[] {
   if (all.every((item) => placeOf(item).datacenter === undefined)) return all;
   let [best, chosen] = [never, ''];
   for (const item of all) {

@@ -95,13 +95,13 @@ export function carriesTag(metadata: MetadataHeader, tag: string): boolean {
 }
 
 /** Returns whether an election decides if an instance has the label `leader`. Otherwise the label is an ordinary tag. */
-export type Elections = (instance: Instance) => boolean;
+export type ElectionLookup = (instance: Instance) => boolean;
 
 /**
  * Candidates in production, or without an environment, count for their whole service. Other candidates count only in their
  * own environment, so that a candidate in staging cannot void the tag `leader` in production.
  */
-export function electionsAmong(instances: readonly Instance[]): Elections {
+export function electionsAmong(instances: readonly Instance[]): ElectionLookup {
   let byService: Map<string, Set<Environment | undefined>> | undefined;
   return ({ registration: { name, metadata } }) => {
     // Most lookups never ask, so the instances are searched only now.
@@ -123,7 +123,7 @@ function environmentsWithCandidates(instances: readonly Instance[]): Map<string,
 
 /** What a selector means also depends on the other instances of the service, and on the member's options. */
 export interface SelectorContext {
-  readonly elections: Elections;
+  readonly elections: ElectionLookup;
   /** If a selector names no environment, it omits the instances of all environments except this one. */
   readonly defaultEnvironment?: Environment | undefined;
 }

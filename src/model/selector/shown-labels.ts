@@ -6,10 +6,10 @@
 import { environmentIn } from '../consul/meta.ts';
 import type { ShownService } from '../consul/shown-service.ts';
 import type { Instance } from '../machine.ts';
-import { type Elections, isForeignTag, leaderLabel } from './selector.ts';
+import { type ElectionLookup, isForeignTag, leaderLabel } from './selector.ts';
 
 /** Adds the environment and the leadership of an instance, and removes the claims to them that are not true. */
-export function withTrueLabels(service: ShownService, instance: Instance, elections: Elections): ShownService {
+export function withTrueLabels(service: ShownService, instance: Instance, elections: ElectionLookup): ShownService {
   const { metadata } = instance.registration;
   const { environment } = metadata;
   const isLeader = instance.leaderToken !== undefined;

@@ -33,7 +33,7 @@ export const sourceSeconds = { min: 1, max: 30 * 86_400 } as const;
 /** A request with a change may be larger than the change, because its JSON can have spaces and escapes. */
 export const maxChangeRequestBytes = 2 * maxChangeBytes;
 
-export type SourceRefusal = SourceChangeResult['refused'][number];
+export type ItemRefusal = SourceChangeResult['refused'][number];
 
 const notAnObject = { error: 'must be a JSON object' };
 const flag = z.boolean('must be true or false').optional();
@@ -253,7 +253,7 @@ export function parseSourceKey(input: unknown): { readonly name: string } {
 export interface ParsedChange {
   /** The change without its invalid items. */
   readonly change: ValidChange;
-  readonly refused: readonly SourceRefusal[];
+  readonly refused: readonly ItemRefusal[];
 }
 
 /**
@@ -264,7 +264,7 @@ export function parseSourceChange(input: unknown): ParsedChange {
   const sent = parseWith(changeWithUncheckedItems, input, 'validation_error');
   checkItemCount(countItems(sent));
   const { put = [], remove = [], doubt = [], ...rest } = sent;
-  const refused: SourceRefusal[] = [];
+  const refused: ItemRefusal[] = [];
   // Only items of a limited depth may be measured, because `JSON.stringify` is recursive.
   const [puts = [], removals = [], doubts = []] = [put, remove, doubt].map((list) =>
     withoutRefused(list, asJson, refused),
@@ -295,7 +295,7 @@ export function checkItemCount(items: number): void {
 export function withoutRefused<In, Out>(
   items: readonly In[],
   convert: (item: In) => Out,
-  refused: SourceRefusal[],
+  refused: ItemRefusal[],
 ): Out[] {
   const converted: Out[] = [];
   for (const item of items) {

@@ -7,7 +7,7 @@ import type { IndexOrigin } from '../consul/indexes.ts';
  * A client that needs the current state of some services, and not their events. It is told which service has changed, and
  * reads that service when it is ready. So nothing queues up for a slow client.
  */
-export interface Follower {
+export interface Subscriber {
   /** How the client describes itself. The list of watchers shows this text. */
   readonly agent: string;
   /** One call can stand for many changes of the service. */

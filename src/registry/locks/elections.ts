@@ -53,7 +53,7 @@ export interface Handover {
 }
 
 /** A group whose leader has lost its place, and that has not elected the next one. Snapshots store these objects. */
-export interface Vacancy {
+export interface LeaderVacancy {
   readonly name: string;
   /** The former leader's own environment, which decides whose tokens may end the handover. */
   readonly environment?: Environment | undefined;
@@ -270,7 +270,7 @@ export class Elections {
   }
 
   /** Returns the vacancies for a snapshot, sorted by service and environment. */
-  vacancies(): readonly Vacancy[] {
+  vacancies(): readonly LeaderVacancy[] {
     return [...this.#vacancies].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, vacancy]) => vacancy);
   }
 
@@ -279,7 +279,7 @@ export class Elections {
     this.#enter(instance);
   }
 
-  restoreVacancies(vacancies: readonly Vacancy[]): void {
+  restoreVacancies(vacancies: readonly LeaderVacancy[]): void {
     for (const vacancy of vacancies) {
       const key = this.#groupKey(vacancy.name, vacancy.environment);
       this.#vacancies.set(vacancy.isLeftOver ? groupKey(vacancy.name, undefined) : key, vacancy);
@@ -365,7 +365,7 @@ export class Elections {
   }
 
   /** Describes the loss of a leader, and notes the deadline of its handover. */
-  #vacancyOf(leader: Instance, loss: Loss, mayBeAtWork: boolean): Vacancy {
+  #vacancyOf(leader: Instance, loss: Loss, mayBeAtWork: boolean): LeaderVacancy {
     const { registration, leaseId, leaseRenewedAtMs, leaderToken: token = 0 } = leader;
     const { name, id, ttl, metadata } = registration;
     const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
@@ -386,7 +386,7 @@ export class Elections {
     if (vacancy.handover.untilLeaseMs === this.#nextDeadlineMs) this.#findNextDeadline();
   }
 
-  #dropHandover(key: string, vacancy: Vacancy): void {
+  #dropHandover(key: string, vacancy: LeaderVacancy): void {
     if (vacancy.isLeftOver) this.#vacancies.delete(key);
     else this.#vacancies.set(key, { ...vacancy, handover: undefined });
     this.#review(this.#groupKey(vacancy.name, vacancy.environment));
@@ -439,7 +439,7 @@ function keysOf(name: string): readonly string[] {
  * Validates a vacancy that was read from a snapshot.
  * @throws Error if the value is not a vacancy
  */
-export function checkedVacancy(vacancy: Vacancy): Vacancy {
+export function checkedVacancy(vacancy: LeaderVacancy): LeaderVacancy {
   const { name, cause, handover, resignedLeaseId = 0 } = vacancy;
   const texts = handover ? [name, cause, handover.id] : [name, cause];
   const numbers = handover

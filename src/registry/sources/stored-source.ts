@@ -15,10 +15,10 @@ export interface Holder {
 }
 
 /** What the holders of a source have reported about their work. */
-export type Progress = Pick<SourceRecord, 'position' | 'omitted'>;
+export type HolderProgress = Pick<SourceRecord, 'position' | 'omitted'>;
 
 /** The objects are immutable, so a snapshot needs no copy of them. */
-export interface StoredSource extends Progress {
+export interface StoredSource extends HolderProgress {
   readonly name: string;
   readonly kind: string;
   readonly origin: string;
@@ -49,7 +49,7 @@ export interface StoredSource extends Progress {
  * Replaces the progress of a source. Its fields always come last, and are never present as `undefined`. A snapshot
  * would drop such a field, and the order of the fields, on which the state hash depends, would then differ between members.
  */
-export function withProgress(source: StoredSource, { position, omitted }: Progress): StoredSource {
+export function withProgress(source: StoredSource, { position, omitted }: HolderProgress): StoredSource {
   const { position: _position, omitted: _omitted, ...others } = source;
   return { ...others, ...(position !== undefined && { position }), ...(omitted && { omitted }) };
 }
@@ -104,7 +104,7 @@ export function checkOpening(opening: Omit<OpenSourceCommand, 'type'>): void {
   if (datacenterKeywords.includes(name)) throw new Error('The name of its remote source is reserved.');
 }
 
-export function checkProgress({ position = 0, omitted }: Progress): void {
+export function checkProgress({ position = 0, omitted }: HolderProgress): void {
   if (![position, omitted ? omitted.count : 0].every((count) => Number.isSafeInteger(count) && count >= 0))
     throw new Error('Its position or its number of omitted instances is out of range.');
   if (omitted && !(typeof omitted.example === 'string' && omitted.example.length <= maxTextLength))

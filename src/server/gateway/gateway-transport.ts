@@ -1,6 +1,6 @@
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import type { Attempts } from '../../client/calls/attempts.ts';
-import type { Member, Transport } from '../../client/calls/member.ts';
+import type { ClientTransport, RemoteMember } from '../../client/calls/member.ts';
 import { Channel } from '../../client/grpc/channel.ts';
 import { grpcMember, grpcTransport } from '../../client/grpc/grpc-member.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -10,7 +10,7 @@ import type { CallOptions } from '../../model/service.ts';
 const longResponseBytes = 16 * 1024;
 
 /** A member as the gateway sees it: with the methods of `manifest.v1.Gateway`. */
-interface GatewayMember extends Member {
+interface GatewayMember extends RemoteMember {
   readonly channel: Channel;
 }
 
@@ -25,7 +25,7 @@ export type CallMembers = <Response>(
  * The gRPC transport, changed so that reads cannot delay heartbeats. Heartbeats have a connection of their own to each member,
  * and a long response waits for its turn before it is decoded.
  */
-export const gatewayTransport: Transport = {
+export const gatewayTransport: ClientTransport = {
   ...grpcTransport,
   connect(address, ca): GatewayMember {
     const forHeartbeats = grpcTransport.connect(address, ca);

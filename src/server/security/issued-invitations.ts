@@ -7,7 +7,7 @@ import { type InvitationList, type InvitationRecord, invitationTarget } from '..
 import { RegistryError } from '../../model/errors.ts';
 import type { TokenService } from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import type { Invitations, Outcome } from '../../transport/tls/invitations.ts';
+import type { InvitationOutcome, Invitations } from '../../transport/tls/invitations.ts';
 
 /** What an invitation offers to a new member. */
 export type Offer = Pick<InvitationRecord, 'node' | 'role' | 'replaces'> & { readonly validMs: number };
@@ -96,7 +96,11 @@ export class IssuedInvitations {
    * The use of an invitation does not pass the pipeline of the APIs, which audits all other admin operations. An
    * invitation that was already used or revoked leaves no entry, because it fails in the TLS handshake.
    */
-  #audit({ id, node, replaces, created_by }: InvitationRecord, address: string, outcome: Outcome): Promise<void> {
+  #audit(
+    { id, node, replaces, created_by }: InvitationRecord,
+    address: string,
+    outcome: InvitationOutcome,
+  ): Promise<void> {
     const error = 'error' in outcome ? codeOf(outcome.error) : undefined;
     // The new member can choose another name than the reserved one.
     const name = 'granted' in outcome && 'nodeId' in outcome.granted ? outcome.granted.nodeId : node;

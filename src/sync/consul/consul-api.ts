@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { Ending } from '../../client/calls/ending.ts';
 import { caIn } from '../../client/calls/member.ts';
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
-import { failureOf, type RequestOptions, type RestRequest, send, textOf } from '../../client/rest/requests.ts';
+import { type FetchOptions, failureOf, type OutgoingRequest, send, textOf } from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { OriginError } from '../origin-error.ts';
 
@@ -32,11 +32,11 @@ export class JsonText {
 /** Calls Consul's API, at Consul itself or at a member. Manifest's own client cannot, because these errors are plain text. */
 export class ConsulApi {
   #urls: readonly string[];
-  readonly #options: RequestOptions;
+  readonly #options: FetchOptions;
   readonly #tokenHint: string;
 
   /** @param urls the first address that can be reached gets all requests */
-  constructor(urls: readonly string[], options: RequestOptions, tokenHint: string) {
+  constructor(urls: readonly string[], options: FetchOptions, tokenHint: string) {
     this.#urls = urls.map((url) => url.replace(/\/+$/, '').replace(/\/v1$/, ''));
     this.#options = options;
     this.#tokenHint = tokenHint;
@@ -48,7 +48,7 @@ export class ConsulApi {
   }
 
   /** @returns the response, whatever its status is. @throws OriginError if no address can be reached */
-  async send(request: RestRequest, { signal, waitMs = 0 }: SendOptions = {}): Promise<ConsulResponse> {
+  async send(request: OutgoingRequest, { signal, waitMs = 0 }: SendOptions = {}): Promise<ConsulResponse> {
     const [url = '', ...others] = this.#urls;
     const timeoutMs = this.#options.timeoutMs && this.#options.timeoutMs + waitMs;
     const ending = new Ending([signal], timeoutMs);
@@ -66,7 +66,7 @@ export class ConsulApi {
   }
 
   /** Like `send`, but a request without a response gets the status 0. A list of millions of names can be too slow. */
-  attempt(request: RestRequest): Promise<ConsulResponse> {
+  attempt(request: OutgoingRequest): Promise<ConsulResponse> {
     return this.send(request).catch((error: unknown) => {
       if (error instanceof OriginError) return { status: 0, text: error.message };
       throw error;
@@ -81,7 +81,7 @@ export class ConsulApi {
   }
 
   /** @throws OriginError if further requests would fail in the same way */
-  async call(request: RestRequest): Promise<ConsulResponse> {
+  async call(request: OutgoingRequest): Promise<ConsulResponse> {
     const response = await this.send(request);
     this.throwIfUnusable(response);
     return response;
@@ -95,8 +95,8 @@ export class ConsulApi {
 
 function sendExactly(
   url: string,
-  request: RestRequest,
-  options: RequestOptions,
+  request: OutgoingRequest,
+  options: FetchOptions,
   signal: AbortSignal,
 ): Promise<Response> {
   const { method, path, body } = request;

@@ -5,7 +5,7 @@ import { serversService } from '../../consul/members-alias.ts';
 import type { SourceInstance } from '../../model/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import { OriginError } from '../origin-error.ts';
-import type { Log, Problem } from '../problems.ts';
+import type { SyncLog, SyncProblem } from '../problems.ts';
 import type { ConsulApi } from './consul-api.ts';
 import { type Changes, ConsulChanges, maxPauseMs } from './consul-changes.ts';
 import { ConsulReads } from './consul-reads.ts';
@@ -47,14 +47,14 @@ export class ConsulFollower implements Origin {
     this.#settings = settings;
   }
 
-  problemOf({ message, hint }: OriginError): Problem {
+  problemOf({ message, hint }: OriginError): SyncProblem {
     return {
       message: `cannot follow Consul, so the source is not renewed and nothing is removed: ${message}`,
       fields: { hint: hint ?? undefined },
     };
   }
 
-  logRecovery(log: Log): void {
+  logRecovery(log: SyncLog): void {
     log.info('Consul can be read again');
   }
 
@@ -132,7 +132,7 @@ export class ConsulFollower implements Origin {
   }
 
   #reportOf(service: string, entries: readonly HealthEntry[]): Report {
-    const warning = (message: string): Problem => ({ message, fields: { service } });
+    const warning = (message: string): SyncProblem => ({ message, fields: { service } });
     if (!isReadable(service)) {
       const reason = 'Consul cannot return a service with this name. Rename it';
       // The number of its instances is unknown, but Consul lists only services that have one.

@@ -24,7 +24,7 @@ export interface Batch {
 }
 
 /** What a change has achieved. */
-export interface Outcome {
+export interface BatchOutcome {
   /** The refusals that have not been reported yet. */
   readonly news: readonly RefusedInstance[];
   readonly put: number;
@@ -192,7 +192,7 @@ export class Differences {
   /**
    * Records that the registry has applied a batch. The wanted state may have changed since the batch was built.
    */
-  applied({ put, remove, doubt, oversized }: Batch, refused: readonly RefusedInstance[]): Outcome {
+  applied({ put, remove, doubt, oversized }: Batch, refused: readonly RefusedInstance[]): BatchOutcome {
     const refusals = new Map([...refused, ...oversized.map(tooLarge)].map((each) => [keyOf(each), each]));
     const outcome = { news: [] as RefusedInstance[], put: 0, removed: 0, readmitted: 0 };
     const refusalOf = (key: string) => {

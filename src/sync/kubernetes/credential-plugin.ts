@@ -7,7 +7,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { OriginError } from '../origin-error.ts';
-import type { Credentials, PluginSettings } from './kubeconfig.ts';
+import type { KubeCredentials, PluginSettings } from './kubeconfig.ts';
 
 const timeoutMs = 60_000;
 const maxOutputBytes = 1_048_576;
@@ -28,7 +28,7 @@ const execCredential = z.object({
 });
 
 interface Issued {
-  readonly credentials: Credentials;
+  readonly credentials: KubeCredentials;
   /** This time is on the wall clock, as the plugin reports it. */
   readonly expiresAtMs: number;
 }
@@ -40,7 +40,7 @@ export class CredentialPlugin implements Disposable {
   readonly #facilities: Facilities;
   readonly #disposed = new AbortController();
   #issued: Issued | null = null;
-  #running: Promise<Credentials> | null = null;
+  #running: Promise<KubeCredentials> | null = null;
   #failure: { readonly error: unknown; readonly untilMs: number } | null = null;
   #ignoresRejectionsUntilMs = -Infinity;
 
@@ -55,7 +55,7 @@ export class CredentialPlugin implements Disposable {
    * Returns valid credentials. Concurrent callers share one run of the plugin.
    * @throws OriginError with the cause and the fix
    */
-  async credentials(): Promise<Credentials> {
+  async credentials(): Promise<KubeCredentials> {
     if (this.#issued && Date.now() < this.#issued.expiresAtMs) return this.#issued.credentials;
     if (this.#failure && this.#facilities.monotonicMs() < this.#failure.untilMs) throw this.#failure.error;
     this.#running ??= this.#renew();
@@ -66,7 +66,7 @@ export class CredentialPlugin implements Disposable {
    * Drops credentials that the API server has rejected.
    * @returns whether the next call of `credentials` can return other credentials
    */
-  reject(credentials: Credentials): boolean {
+  reject(credentials: KubeCredentials): boolean {
     if (this.#issued?.credentials !== credentials) return true;
     const nowMs = this.#facilities.monotonicMs();
     if (nowMs < this.#ignoresRejectionsUntilMs) return false;
@@ -80,7 +80,7 @@ export class CredentialPlugin implements Disposable {
     this.#disposed.abort();
   }
 
-  async #renew(): Promise<Credentials> {
+  async #renew(): Promise<KubeCredentials> {
     try {
       this.#issued = this.#parse(await this.#run());
       return this.#issued.credentials;

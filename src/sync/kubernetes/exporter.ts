@@ -2,8 +2,8 @@ import { errorText } from '../../base/text/error-text.ts';
 import { sleep } from '../../client/calls/facilities.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import type { Report, Reports } from '../origin.ts';
-import { type Log, Problems } from '../problems.ts';
+import type { OriginReports, Report } from '../origin.ts';
+import { type SyncLog, SyncProblems } from '../problems.ts';
 import { exportedInstances } from './exported-instances.ts';
 import { LostNamespaces } from './lost-namespaces.ts';
 import { type EndpointSlice, keyOf, labels, manager, type Service, serviceKeyOf } from './objects.ts';
@@ -16,7 +16,7 @@ const lostGroup = '(lost namespaces)';
 
 export interface ExporterOptions {
   readonly lists: WatchedLists;
-  readonly report: Pick<Reports, 'all' | 'group'>;
+  readonly report: Pick<OriginReports, 'all' | 'group'>;
   readonly source: string;
   /** `null` stands for all namespaces. */
   readonly namespaces: readonly (string | null)[];
@@ -24,7 +24,7 @@ export interface ExporterOptions {
   readonly readSource: (signal: AbortSignal) => Promise<readonly InstanceRecord[]>;
   /** The instances of a namespace that keeps failing are removed after this time. */
   readonly removeAfterMs: number;
-  readonly log: Log;
+  readonly log: SyncLog;
 }
 
 /**
@@ -35,7 +35,7 @@ export class Exporter {
   readonly #options: ExporterOptions;
   readonly #namespaces: readonly WatchedNamespace[];
   readonly #lost: LostNamespaces;
-  readonly #problems: Problems;
+  readonly #problems: SyncProblems;
   readonly #services = new Groups<Service>((service) => service.metadata.labels?.[labels.export] ?? '');
   readonly #slices = new Groups<EndpointSlice>(serviceKeyOf);
   /** The instances of these services of Manifest must be computed again. */
@@ -50,7 +50,7 @@ export class Exporter {
   constructor(options: ExporterOptions) {
     this.#options = options;
     const { lists, namespaces, removeAfterMs, log } = options;
-    this.#problems = new Problems(log);
+    this.#problems = new SyncProblems(log);
     const selectors = { services: labels.export, slices: `${labels.export},${labels.managedBy}!=${manager}` };
     this.#namespaces = lists.add(namespaces, selectors, {
       onService: (before, after) => {

@@ -4,7 +4,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { SourceHolder } from '../holder/source-holder.ts';
 import { withHint } from '../origin-error.ts';
-import { type Log, Problems } from '../problems.ts';
+import { type SyncLog, SyncProblems } from '../problems.ts';
 import { importedSlices, isUpToDate } from './imported-slices.ts';
 import { type KubernetesApi, KubernetesError } from './kubernetes-api.ts';
 import { type EndpointSlice, keyOf, labels, manager, type Service, serviceKeyOf, sourceAnnotation } from './objects.ts';
@@ -22,7 +22,7 @@ export interface ImporterOptions {
   readonly view: Pick<ServiceView, 'get' | 'next' | 'state' | 'lastError' | 'rejection'>;
   readonly source: string;
   readonly namespaces: readonly string[];
-  readonly log: Log;
+  readonly log: SyncLog;
 }
 
 /**
@@ -32,13 +32,13 @@ export interface ImporterOptions {
 export class Importer {
   readonly #options: ImporterOptions;
   readonly #namespaces: readonly WatchedNamespace[];
-  readonly #problems: Problems;
+  readonly #problems: SyncProblems;
   #changed = new AbortController();
 
   constructor(options: ImporterOptions) {
     this.#options = options;
     const { lists, namespaces, log } = options;
-    this.#problems = new Problems(log);
+    this.#problems = new SyncProblems(log);
     const wake = () => this.#changed.abort();
     const selectors = { services: labels.import, slices: `${labels.managedBy}=${manager}` };
     this.#namespaces = lists.add(namespaces, selectors, { onService: wake, onSlice: wake, onState: wake });

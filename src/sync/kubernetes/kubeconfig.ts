@@ -10,7 +10,7 @@ import { decodeSavedText, placeIn } from '../../base/text/saved-text.ts';
 import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
 import { OriginError } from '../origin-error.ts';
 
-export interface Credentials {
+export interface KubeCredentials {
   readonly token?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
@@ -39,7 +39,7 @@ export interface ClusterAccess {
   /** Tells the user where these settings come from, such as `the context "prod" of /etc/kubeconfig`. */
   readonly description: string;
   /** Each call reads the files again, because tokens and certificates are rotated. */
-  credentials(): Credentials;
+  credentials(): KubeCredentials;
   /** If there is a plugin, the credentials come from it, and `credentials` returns none. */
   readonly plugin?: PluginSettings | undefined;
 }
@@ -207,7 +207,7 @@ export function accessInKubeconfig(files: readonly string[], givenContext?: stri
     const config = cluster.extensions?.find(({ name }) => name === pluginExtension)?.extension;
     return { ...access, credentials: () => ({}), plugin: pluginOf(user.exec, userEntry.file, access, config) };
   }
-  const credentials = (): Credentials => {
+  const credentials = (): KubeCredentials => {
     const tokenFile = user.tokenFile && resolve(dirname(userEntry.file), user.tokenFile);
     const token = tokenFile ? readSavedFile(tokenFile, 'the tokenFile') : user.token;
     const [cert, key] = ['client-certificate', 'client-key'].map((name) => pemOf(user, name, userEntry.file));

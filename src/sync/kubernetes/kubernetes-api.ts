@@ -6,7 +6,7 @@ import { datesAdvice, trusting } from '../../base/trust.ts';
 import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
-import type { ClusterAccess, Credentials } from './kubeconfig.ts';
+import type { ClusterAccess, KubeCredentials } from './kubeconfig.ts';
 import { type EndpointSlice, type KubernetesObject, manager, pathOf, type Resource } from './objects.ts';
 
 /** The server ends each watch after this time, so a connection that is silent for longer is broken. */
@@ -16,7 +16,7 @@ const pageSize = 500;
 /** A wrong `Retry-After` from a proxy must not stop the sync for hours. */
 const maxRetryAfterSeconds = 300;
 
-export interface Selection {
+export interface ResourceSelection {
   readonly resource: Resource;
   /** `null` selects all namespaces. */
   readonly namespace: string | null;
@@ -67,7 +67,7 @@ export class KubernetesApi implements Disposable {
   }
 
   /** Reads all pages of a list, and returns them with the version at which a watch continues. */
-  async list<Item>(selection: Selection, signal: AbortSignal): Promise<{ items: Item[]; version: string }> {
+  async list<Item>(selection: ResourceSelection, signal: AbortSignal): Promise<{ items: Item[]; version: string }> {
     const items: Item[] = [];
     const query: Record<string, string> = { labelSelector: selection.labelSelector, limit: String(pageSize) };
     const call: Call = { ...selection, verb: 'list', query, signal };
@@ -86,7 +86,7 @@ export class KubernetesApi implements Disposable {
    * @throws KubernetesError with the status 410 if the server no longer has this version
    */
   async watch<Item extends KubernetesObject>(
-    selection: Selection,
+    selection: ResourceSelection,
     version: string,
     listener: { onOpen(): void; onEvent(event: ObjectEvent<Item>): void },
     signal: AbortSignal,
@@ -161,7 +161,7 @@ export class KubernetesApi implements Disposable {
     throw this.#refusal(call, status, message, response.headers['retry-after']);
   }
 
-  #request(call: Call, { token, cert, key }: Credentials): Promise<IncomingMessage> {
+  #request(call: Call, { token, cert, key }: KubeCredentials): Promise<IncomingMessage> {
     const { verb, resource, namespace, name, query, body, signal } = call;
     const { server, ca, serverName } = this.#access;
     const url = `${server}${pathOf(resource, namespace)}${name ? `/${name}` : ''}?${new URLSearchParams(query)}`;

@@ -17,15 +17,15 @@ export function labelProblem(label: string, value: string): string | null {
   return problem ? `its label ${label} is "${value}", but the name of a service ${problem}. Change the label.` : null;
 }
 
-export interface Protocol {
+export interface PortProtocol {
   readonly type: 'REST' | 'gRPC';
   /** This text precedes `host:port` in the address of the interface. */
   readonly prefix: string;
 }
 
-const http: Protocol = { type: 'REST', prefix: 'http://' };
+const http: PortProtocol = { type: 'REST', prefix: 'http://' };
 
-const protocols: ReadonlyMap<string, Protocol> = new Map([
+const protocols: ReadonlyMap<string, PortProtocol> = new Map([
   ['http', http],
   ['http2', http],
   ['rest', http],
@@ -41,7 +41,7 @@ const protocols: ReadonlyMap<string, Protocol> = new Map([
 const http2Protocols: ReadonlySet<string> = new Set(['kubernetes.io/h2c', 'http2']);
 
 /** Returns the protocol that a port declares in `appProtocol`, or else in a name such as `http` or `grpc-admin`. */
-export function protocolOf({ name = '', appProtocol, protocol = 'TCP' }: Port): Protocol | undefined {
+export function protocolOf({ name = '', appProtocol, protocol = 'TCP' }: Port): PortProtocol | undefined {
   if (protocol !== 'TCP') return undefined;
   const lookUp = (text: string) => protocols.get(text) ?? protocols.get(text.split('-')[0] ?? '');
   const ofName = lookUp(name.toLowerCase());

@@ -2,7 +2,7 @@ import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { OriginContext } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { Reading } from '../readings.ts';
-import { type KubernetesApi, KubernetesError, type ObjectEvent, type Selection } from './kubernetes-api.ts';
+import { type KubernetesApi, KubernetesError, type ObjectEvent, type ResourceSelection } from './kubernetes-api.ts';
 import { type KubernetesObject, keyOf } from './objects.ts';
 
 const shortestWatchMs = 250;
@@ -20,7 +20,7 @@ export interface ListListener<Item> {
 /** A local copy of selected Kubernetes objects, which a watch keeps up to date. A failure never changes the copy. */
 export class WatchedList<Item extends KubernetesObject> {
   readonly #api: Pick<KubernetesApi, 'list' | 'watch'>;
-  readonly #selection: Selection;
+  readonly #selection: ResourceSelection;
   readonly #listener: ListListener<Item>;
   readonly #facilities: Facilities;
   readonly #items = new Map<string, Item>();
@@ -30,7 +30,7 @@ export class WatchedList<Item extends KubernetesObject> {
 
   constructor(
     api: Pick<KubernetesApi, 'list' | 'watch'>,
-    selection: Selection,
+    selection: ResourceSelection,
     listener: ListListener<Item>,
     { facilities, readings }: Pick<OriginContext, 'facilities' | 'readings'>,
   ) {

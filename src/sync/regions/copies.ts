@@ -15,7 +15,7 @@ import { idWithHash } from '../ids.ts';
 /** A record as a watch of a peer region delivers it. `unreadable` says why the rest of its event could not be read. */
 export type RegionRecord = WatchedRecord & { readonly unreadable?: string | undefined };
 
-export interface Copy {
+export interface RegionCopy {
   readonly instance: SourceInstance;
   /** The estimated memory of the copy in the sync. */
   readonly bytes: number;
@@ -41,7 +41,7 @@ export function copyKeyOf({ name, id }: InstanceKey, source: string): InstanceKe
  * Returns the copy of a record, or the reason why it has none. This function checks only what could break the sync
  * or a whole change. The registry validates the rest of each put.
  */
-export function copyOf(record: RegionRecord, key: InstanceKey): Copy | string {
+export function copyOf(record: RegionRecord, key: InstanceKey): RegionCopy | string {
   if (record.unreadable !== undefined) return record.unreadable;
   try {
     const { version, interfaces, metadata, draining, consul } = record;

@@ -15,7 +15,7 @@ import type {
 import type { SourceInstance } from '../../model/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
-import type { Log, Problem } from '../problems.ts';
+import type { SyncLog, SyncProblem } from '../problems.ts';
 import type { Reading } from '../readings.ts';
 import type { RegionRecord } from './copies.ts';
 import { CopyBudget, type CopyLimits } from './copy-budget.ts';
@@ -103,7 +103,7 @@ export class RegionFollower implements Origin {
     };
   }
 
-  problemOf({ cause }: OriginError): Problem {
+  problemOf({ cause }: OriginError): SyncProblem {
     const error = asRegistryError(cause);
     const { message, hint } = explanationOf(error);
     const fields = { error: error.code, hint };
@@ -282,7 +282,7 @@ function omissionsOf({ omissions: skipped }: CopyBudget): Report {
 }
 
 /** An older release reports no `datacenter`. */
-function logFollowing(log: Log, datacenter: string | undefined): void {
+function logFollowing(log: SyncLog, datacenter: string | undefined): void {
   if (datacenter !== undefined) log.info({ datacenter: regionText(datacenter, 64) }, 'following the peer region');
   else {
     log.warn(

@@ -4,7 +4,7 @@
  * that one broken instance does not stop the others.
  */
 
-import type { CaSource, Transport } from '../../client/calls/member.ts';
+import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { failureOf, partsOf, read, send, textOf } from '../../client/rest/requests.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { isErrorCode, RegistryError } from '../../model/errors.ts';
@@ -18,7 +18,7 @@ const maxLineCharacters = 1024 * 1024;
 
 const headers = { accept: 'text/event-stream, application/json' } as const;
 
-export const regionTransport: Transport = {
+export const regionTransport: ClientTransport = {
   ...restTransport,
   connect(address, ca) {
     const member = restTransport.connect(address, ca);

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../raft/types.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../address.ts';
-import type { Lane } from '../lanes.ts';
+import type { PeerLane } from '../lanes.ts';
 import { defaultLimits, laneOf, type TransportLimits } from '../limits.ts';
 import { Invitations } from '../tls/invitations.ts';
 import { peerTls } from '../tls/peer-tls.ts';
@@ -41,7 +41,7 @@ export interface GrpcTransportOptions {
 export class GrpcTransport implements Transport {
   readonly invitations = new Invitations();
   readonly #options: GrpcTransportOptions;
-  readonly #connections = new Map<NodeId, Readonly<Record<Lane, PeerConnection>>>();
+  readonly #connections = new Map<NodeId, Readonly<Record<PeerLane, PeerConnection>>>();
   /** Peers that will be reported as unreachable at the end of this turn of the event loop. */
   readonly #unreachable = new Set<NodeId>();
   /** Peers whose address refuses connections, and that are not reported as exited yet. */
@@ -129,7 +129,7 @@ export class GrpcTransport implements Transport {
         if (reasons.isDue(reason)) this.#handler?.refused(peer, reason);
       },
     };
-    const open = (lane: Lane) => {
+    const open = (lane: PeerLane) => {
       const opened = () => {
         this.#refusing.delete(peer);
         if (lane === 'exchange') this.#handler?.connected(peer);
@@ -146,7 +146,7 @@ export class GrpcTransport implements Transport {
     else this.#reportUnreachable(to);
   }
 
-  queuedBytes(to: NodeId, lane?: Lane): number {
+  queuedBytes(to: NodeId, lane?: PeerLane): number {
     const connections = this.#connections.get(to);
     if (!connections) return 0;
     return lane ? connections[lane].queuedBytes : connections.exchange.queuedBytes + connections.snapshots.queuedBytes;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import * as grpc from '@grpc/grpc-js';
 import type { NodeId } from '../../raft/types.ts';
 import { type Address, formatAddress } from '../address.ts';
-import type { Lane } from '../lanes.ts';
+import type { PeerLane } from '../lanes.ts';
 import type { TransportLimits } from '../limits.ts';
 import { encodeBatch } from '../peer-codec.ts';
 import { clientOptions, type PeerTls } from '../tls/peer-tls.ts';
@@ -33,7 +33,7 @@ export interface PeerConnectionOptions {
   readonly to: NodeId;
   /** The addresses at which the peer may listen. Connection attempts rotate through them. */
   readonly addresses: readonly [Address, ...Address[]];
-  readonly lane: Lane;
+  readonly lane: PeerLane;
   readonly identity: PeerIdentity;
   /** The TLS settings; `null` for plaintext. */
   readonly tls: PeerTls | null;

@@ -1,11 +1,11 @@
 import * as grpc from '@grpc/grpc-js';
-import { type Lane, lanes } from '../lanes.ts';
+import { lanes, type PeerLane } from '../lanes.ts';
 import type { TransportTimings } from './timings.ts';
 
-const methodNames: Readonly<Record<Lane, string>> = { exchange: 'Exchange', snapshots: 'Snapshots' };
+const methodNames: Readonly<Record<PeerLane, string>> = { exchange: 'Exchange', snapshots: 'Snapshots' };
 
 /** The path of a lane's method in `proto/internal/raft.proto`. */
-export function lanePath(lane: Lane): string {
+export function lanePath(lane: PeerLane): string {
   return `/manifest.raft.v1.Peer/${methodNames[lane]}`;
 }
 

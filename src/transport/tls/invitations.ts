@@ -34,7 +34,7 @@ export const isInvitation = (text: string) => invitationPattern.test(text);
  */
 export type Admit = (request: unknown) => object;
 
-export type Outcome = { readonly granted: object } | { readonly error: Error };
+export type InvitationOutcome = { readonly granted: object } | { readonly error: Error };
 
 /** What the issuing member attaches to an invitation. */
 export interface Terms {
@@ -46,7 +46,7 @@ export interface Terms {
    */
   prepare?(): Promise<void>;
   /** Runs after each attempt with the right key, before the response is sent. It must not reject. */
-  report?(address: string, outcome: Outcome): Promise<void>;
+  report?(address: string, outcome: InvitationOutcome): Promise<void>;
 }
 
 interface OpenInvitation extends Terms {

@@ -4,7 +4,7 @@ import { gate, session, signOut } from './session.ts';
 import './access.css';
 
 /** Shows the name of the signed-in token or person in the top bar, with a button to sign in or out. */
-export function Account() {
+export function AccountMenu() {
   if (!session.value) {
     const choose = () => {
       gate.value = { needs: 'choice', reason: null };

@@ -1,5 +1,5 @@
 import { bearerToken } from '../../client/calls/token.ts';
-import { type RestRequest, request } from '../../client/rest/requests.ts';
+import { type OutgoingRequest, request } from '../../client/rest/requests.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import { refusalIn } from '../live/refusal.ts';
@@ -12,7 +12,7 @@ const timeoutMs = 10_000;
  * Sends a request to the member that served this page. Other members accept no writes from a page of another origin.
  * @throws RegistryError
  */
-export async function askMember<Body>(rest: RestRequest): Promise<Body> {
+export async function askMember<Body>(rest: OutgoingRequest): Promise<Body> {
   const sent = token.value;
   try {
     return (await request(registryUrl(), rest, { authToken: sent ?? undefined, timeoutMs })).body as Body;

@@ -2,19 +2,19 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Line } from './drawing.ts';
 import { LinePaths } from './lines.ts';
 import { ServiceLink } from './service-link.tsx';
-import type { Outage, ShownService } from './shown-graph.ts';
+import type { GraphService, OutageImpact } from './shown-graph.ts';
 import type { Drawn } from './use-layout.ts';
 import './diagram.css';
 
 interface DiagramProps {
   readonly drawn: Drawn;
-  readonly services: ReadonlyMap<string, ShownService>;
+  readonly services: ReadonlyMap<string, GraphService>;
   readonly selected: string | null;
   /**
    * The diagram highlights the effects of this outage: that of the service under the pointer, or else of the selected
    * service.
    */
-  readonly outage: Outage | null;
+  readonly outage: OutageImpact | null;
   /** The URL parameters that the links to services keep. */
   readonly query: Readonly<Record<string, string>>;
   /**
@@ -124,8 +124,8 @@ const looks = ['', 'needed', 'missing', 'cycle', 'affected', 'down'] as const;
 /** Groups the lines by their CSS class. Later groups are drawn on top of earlier groups. */
 function linesByLook(
   lines: readonly Line[],
-  services: ReadonlyMap<string, ShownService>,
-  outage: Outage | null,
+  services: ReadonlyMap<string, GraphService>,
+  outage: OutageImpact | null,
 ): readonly (readonly [string, readonly Line[]])[] {
   const look = ({ from, to }: Line): (typeof looks)[number] => {
     if (outage === null) {

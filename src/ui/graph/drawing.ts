@@ -1,10 +1,10 @@
 /** The input of the layout: services in columns, and a line from each service to each service that depends on it. */
 export interface Drawing {
-  readonly columns: readonly Column[];
+  readonly columns: readonly GraphColumn[];
   readonly lines: readonly Line[];
 }
 
-export interface Column {
+export interface GraphColumn {
   /** The number of the start-up step that this column shows. The first step is 1. */
   readonly step: number;
   readonly names: readonly string[];
@@ -18,7 +18,7 @@ export interface Line {
 export interface Layout {
   readonly height: number;
   /** Maps the name of each service to its column and to the vertical position of its middle. */
-  readonly places: Readonly<Record<string, Place>>;
+  readonly places: Readonly<Record<string, GridPosition>>;
   /**
    * Maps the `keyOf` of a line to the vertical positions at which the line crosses the columns between its ends. A line
    * between two services of the same column has no entry.
@@ -26,7 +26,7 @@ export interface Layout {
   readonly passes: Readonly<Record<string, readonly number[]>>;
 }
 
-export interface Place {
+export interface GridPosition {
   readonly column: number;
   readonly y: number;
 }

@@ -1,14 +1,14 @@
 import type { AnchorHTMLAttributes } from 'preact';
 import { Icon } from '../parts/icon.tsx';
 import { linkTo } from '../route.ts';
-import type { Outage, ShownService } from './shown-graph.ts';
+import type { GraphService, OutageImpact } from './shown-graph.ts';
 import './service-link.css';
 
 interface ServiceLinkProps extends Pick<AnchorHTMLAttributes, 'tabIndex' | 'style'> {
   readonly name: string;
-  readonly service: ShownService | undefined;
+  readonly service: GraphService | undefined;
   /** The link is highlighted if this outage affects its service. */
-  readonly outage: Outage | null;
+  readonly outage: OutageImpact | null;
   /** The URL parameters that the link keeps. */
   readonly query: Readonly<Record<string, string>>;
 }

@@ -8,7 +8,7 @@ import type { IconName } from '../parts/icon-shapes.ts';
 import { failingCount, isOutage, shareText, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 
-export interface ShownService {
+export interface GraphService {
   readonly icon: IconName;
   /** The state of the service as text, such as `partly down, 3 of 4 serving`. */
   readonly state: string;
@@ -72,7 +72,7 @@ export function withMissing(graph: DependencyGraph, problems: readonly Broken[])
 export function servicesOf(
   { services, startup_order }: DependencyGraph,
   problems: readonly Problem[],
-): ReadonlyMap<string, ShownService> {
+): ReadonlyMap<string, GraphService> {
   const problemOf = new Map(problems.map((problem) => [problem.service, problem]));
   const steps = new Map(startup_order.flatMap((names, i) => names.map((name) => [name, i + 1] as const)));
   return new Map(
@@ -97,7 +97,7 @@ export function servicesOf(
 }
 
 /** Groups the services that have no instance in this region by the words of their verdict, such as `missing`. */
-export function absentByVerdict(services: ReadonlyMap<string, ShownService>): ReadonlyMap<string, readonly string[]> {
+export function absentByVerdict(services: ReadonlyMap<string, GraphService>): ReadonlyMap<string, readonly string[]> {
   const groups = new Map<string, string[]>();
   for (const [name, { isAbsent, isDown, state }] of services) {
     // The headline itself names the outages.
@@ -110,7 +110,7 @@ export function absentByVerdict(services: ReadonlyMap<string, ShownService>): Re
 }
 
 /** Describes what would break if the service `name` lost all its instances. */
-export interface Outage {
+export interface OutageImpact {
   readonly name: string;
   /** The services that depend on this service, directly or indirectly. */
   readonly dependents: readonly RelatedService[];
@@ -121,7 +121,7 @@ export interface Outage {
   readonly needed: ReadonlySet<string>;
 }
 
-export function outageOf(graph: DependencyGraph, name: string): Outage {
+export function outageOf(graph: DependencyGraph, name: string): OutageImpact {
   const dependents = related(graph, name, 'dependents', true);
   const dependencies = related(graph, name, 'dependencies', true);
   const namesOf = (services: readonly RelatedService[]) => new Set(services.map((each) => each.name));

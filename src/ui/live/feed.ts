@@ -11,7 +11,14 @@ import { clockAheadMs, isFromLogin, mayLackData, respondingUrl } from './connect
 import { Packer } from './packing.ts';
 import { refusalIn } from './refusal.ts';
 import { isOutdated, packedUpdate, pauseAfter, type SharedView, send, sendView, unreadView } from './shared-view.ts';
-import { type Connection, firstConnection, type Request, repeatEveryMs, type View, type ViewUpdate } from './view.ts';
+import {
+  type FeedConnection,
+  firstConnection,
+  type Request,
+  repeatEveryMs,
+  type View,
+  type ViewUpdate,
+} from './view.ts';
 
 const monitorEveryMs = 2_000;
 const responseTimeoutMs = 4_000;
@@ -283,7 +290,7 @@ export class Feed {
     this.#isPolling = false;
   }
 
-  #connected(changes: Partial<Connection>): void {
+  #connected(changes: Partial<FeedConnection>): void {
     this.#connection = { ...this.#connection, ...changes };
     for (const port of this.#ports.keys()) this.#report(port);
   }

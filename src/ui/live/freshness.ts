@@ -1,7 +1,7 @@
 import { computed, signal } from '@preact/signals';
 import { registryUrl } from '../registry-url.ts';
 import { awakeSinceMs, nowMs } from './clock.ts';
-import { type Connection, firstConnection } from './view.ts';
+import { type FeedConnection, firstConnection } from './view.ts';
 
 /**
  * This module decides whether the data on a page is current. Data counts as current only while the feed keeps
@@ -22,7 +22,7 @@ export const connection = signal(firstConnection());
 export const shownAtMs = signal(Date.now());
 
 /** The state is `lost` if no member responds, or if the data on the page is old and nothing newer arrives. */
-export const state = computed<Connection['state']>(() => {
+export const state = computed<FeedConnection['state']>(() => {
   if (connection.value.state === 'lost') return 'lost';
   if (nowMs.value - shownAtMs.value < currentForMs) return connection.value.state;
   return nowMs.value - awakeSinceMs.value < currentForMs ? 'connecting' : 'lost';

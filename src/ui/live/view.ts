@@ -60,7 +60,7 @@ export interface Loaded<Value> {
   readonly revision: number | null;
 }
 
-export interface Connection {
+export interface FeedConnection {
   /**
    * The state is `connecting` before the first response and after one failed request. It is `lost` if no member
    * responds.
@@ -96,7 +96,7 @@ export interface Connection {
 }
 
 /** Returns the state of the connection before any member has responded. */
-export function firstConnection(): Connection {
+export function firstConnection(): FeedConnection {
   const nowMs = Date.now();
   return {
     state: 'connecting',
@@ -141,4 +141,4 @@ export type ViewUpdate =
 export type Update =
   | ViewUpdate
   | { readonly type: 'objects'; readonly key: string; readonly portion: Portion }
-  | { readonly type: 'connection'; readonly connection: Connection };
+  | { readonly type: 'connection'; readonly connection: FeedConnection };

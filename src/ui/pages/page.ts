@@ -1,4 +1,4 @@
 import type { FunctionComponent } from 'preact';
-import type { Route } from '../route.ts';
+import type { PageRoute } from '../route.ts';
 
-export type Page = FunctionComponent<Pick<Route, 'subject' | 'query'>>;
+export type PageComponent = FunctionComponent<Pick<PageRoute, 'subject' | 'query'>>;

@@ -1,4 +1,4 @@
-export interface Shape {
+export interface IconShape {
   readonly path: string;
   readonly colour: 'live' | 'warn' | 'bad' | 'soft';
   readonly isFilled?: true;
@@ -29,6 +29,6 @@ export const shapes = {
   updated: { path: 'M1.5 7.5c1.5-3.5 3-3.5 4.5-1.5s3 2 4.5-1.5', colour: 'soft' },
   leader: { path: 'M6 1l5 5-5 5-5-5z', colour: 'live', isFilled: true },
   follower: { path: 'M6 2l4 4-4 4-4-4z', colour: 'soft' },
-} as const satisfies Record<string, Shape>;
+} as const satisfies Record<string, IconShape>;
 
 export type IconName = keyof typeof shapes;

@@ -1,4 +1,4 @@
-import { type IconName, type Shape, shapes } from './icon-shapes.ts';
+import { type IconName, type IconShape, shapes } from './icon-shapes.ts';
 
 export type { IconName };
 
@@ -11,7 +11,7 @@ interface IconProps {
 }
 
 export function Icon({ name, label = name, isNamed = true }: IconProps) {
-  const { path, colour, ...shape }: Shape = shapes[name];
+  const { path, colour, ...shape }: IconShape = shapes[name];
   return (
     <svg
       class={`icon ${colour} ${shape.isFilled ? 'filled' : ''}`}

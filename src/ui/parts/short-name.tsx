@@ -11,7 +11,7 @@ export function classOfName(name: string): string {
 }
 
 /** Renders the names of members for a headline, separated by commas. */
-export function NamesOf({ members }: { readonly members: readonly { readonly id: string }[] }) {
+export function MemberNames({ members }: { readonly members: readonly { readonly id: string }[] }) {
   return members.map(({ id }, i) => (
     <Fragment key={id}>
       {i > 0 && ', '}

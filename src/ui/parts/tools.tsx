@@ -113,7 +113,7 @@ export const environments: readonly (readonly [Environment, string])[] = [
 ];
 
 /** Renders a filter as a drop-down list, whose first option turns the filter off. */
-export function Choice({ title, value = '', options, onChoose }: ChoiceProps) {
+export function Dropdown({ title, value = '', options, onChoose }: ChoiceProps) {
   // A link can set a value that no service has any more. Such a value gets an option of its own.
   const isListed = value === '' || options.some(([each]) => each === value);
   return (

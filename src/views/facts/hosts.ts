@@ -15,7 +15,7 @@ import { isFailureKind, type Loss } from '../why/losses.ts';
 import { counted } from '../why/sentences.ts';
 import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
 /** Reads all nodes and all silent instances at most once. */
 export class Hosts {
@@ -39,7 +39,7 @@ export class Hosts {
   }
 
   /** Returns the facts about the instances together with those about their machines. */
-  *finding(scene: Scene, ofInstances: readonly Found[]): Sliced<Found[]> {
+  *finding(scene: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
     const { catalog, service, listed, clusterEvents = [] } = scene;
     const lost = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
     const lasting = lastingSilenceIn(clusterEvents);
@@ -59,9 +59,9 @@ export class Hosts {
       ...[...problems]
         .flatMap(([problem, losses]) => (isStated(losses, problem) ? [] : factOf(problem, losses)))
         .slice(0, maxReasons),
-      ...refusals.map((text): Found => ({ kind: 'node', subject: service, text })),
+      ...refusals.map((text): FoundFact => ({ kind: 'node', subject: service, text })),
       ...silences.map(
-        ({ text, since }): Found => ({ kind: 'silence', subject: service, atMs: Date.parse(since), text }),
+        ({ text, since }): FoundFact => ({ kind: 'silence', subject: service, atMs: Date.parse(since), text }),
       ),
     ];
   }
@@ -93,14 +93,14 @@ export class Hosts {
   }
 }
 
-function factOf(problem: NodeProblem, losses: readonly Loss[]): Found {
+function factOf(problem: NodeProblem, losses: readonly Loss[]): FoundFact {
   const { node, address, kind, since } = problem;
   const text = `On the node ${node} at ${address}, ${nodeProblemText(problem)}.`;
   const hasFailed = kind === 'heartbeats' || kind === 'check';
   return { kind: 'node', subject: node, atMs: Date.parse(since), text, losses: hasFailed ? losses : [] };
 }
 
-function withEffect(fact: Found, problems: ReadonlyMap<NodeProblem, unknown>): Found {
+function withEffect(fact: FoundFact, problems: ReadonlyMap<NodeProblem, unknown>): FoundFact {
   const { services = 0, node } = [...problems.keys()].find((each) => each.node === fact.subject) ?? {};
   const effect = ` ${counted(services - 1, 'other service')} lost an instance on ${node} too.`;
   return services > 1 ? { ...fact, text: fact.text + effect } : fact;

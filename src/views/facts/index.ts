@@ -28,7 +28,7 @@ import { Hosts } from './hosts.ts';
 import { findingInstanceFacts } from './instances.ts';
 import { findingCallFacts, findingDependencyFacts } from './other-services.ts';
 import { findingRelease } from './release.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
 
 /** The overview lists the facts of a hundred services, and reads at most this many events of each. */
@@ -50,9 +50,9 @@ export class Facts {
    * Returns the facts of the verdict's first environment in the order of their kinds, and then those of its others.
    * @param events the events of the service with the oldest first, if the caller has more of them than the memory holds
    */
-  *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<Found[]> {
+  *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<FoundFact[]> {
     const known = events ?? (yield* this.#readingEvents(service));
-    const all: Found[] = [];
+    const all: FoundFact[] = [];
     for (const [at, each] of verdictsOf(verdict).entries()) {
       const own = yield* this.#listingIn(yield* this.#preparing(service, each, known));
       const where = each.environment ? `In ${each.environment}` : 'Without an environment';
@@ -63,12 +63,12 @@ export class Facts {
     return all;
   }
 
-  *#listingIn(scene: Scene): Sliced<Found[]> {
+  *#listingIn(scene: Scene): Sliced<FoundFact[]> {
     const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...(yield* findingCallFacts(scene, this.#verdicts))];
     const minimum = yield* describingMinimum(service, listed, verdict, roster);
-    const facts: Found[] = [
+    const facts: FoundFact[] = [
       ...own,
       ...(yield* findingRelease(scene, own)),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
@@ -104,14 +104,14 @@ export class Facts {
 }
 
 /** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
-function adviceOn({ service, verdict, roster, nowMs }: Scene): Found[] {
+function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
   const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + graceMs <= nowMs);
   const text = isSettled && !roster?.failureSeries.some(isFlapping) && expectAdvice(service, verdict);
   return text ? [{ kind: 'advice', subject: service, text }] : [];
 }
 
 /** Returns a fact in the form of the API. */
-export function toServiceFact({ kind, subject, atMs, environment, text }: Found): ServiceFact {
+export function toServiceFact({ kind, subject, atMs, environment, text }: FoundFact): ServiceFact {
   return {
     kind,
     subject,

@@ -12,9 +12,9 @@ import { grouping } from '../verdict/shortage.ts';
 import { changesVersion, isFailureKind, kindOfChange, kindOfState, type Loss, switchingMs } from '../why/losses.ts';
 import { labelOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
-export function* findingInstanceFacts(scene: Scene): Sliced<Found[]> {
+export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
   const { listed, covers, verdict, roster } = scene;
   const beginnings = yield* findingBeginnings(scene.events);
   const losses: Loss[] = [];
@@ -123,7 +123,7 @@ export function* findingEarlierFailures(
 }
 
 /** The roster knows the departures whose events this member lacks, and the places that `expect` has added. */
-function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
+function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]> {
   return (yield* grouping(vacancies)).map((group) => {
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
     const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
@@ -142,7 +142,7 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
   });
 }
 
-function factOfWarning(output: string, instances: readonly Instance[]): Found {
+function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {
   const labels = instances.map(labelOf);
   const atMs = instances[0]?.checks?.find(({ status }) => status === 'warning')?.sinceMs;
   const text = `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}.`;
@@ -150,7 +150,7 @@ function factOfWarning(output: string, instances: readonly Instance[]): Found {
 }
 
 /** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
-function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): Found[] {
+function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): FoundFact[] {
   const all = roster?.failureSeries.filter(({ environment }) => covers(environment)) ?? [];
   const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
   const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
@@ -160,7 +160,7 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
     series.failures.filter(({ id, atMs }) => !statedMs.has(atMs) && (isFlapping(series) || hasRestarted(id, atMs))),
   );
   const ids = [...new Set(ends.map(({ id }) => id))].sort();
-  const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as Found[]];
+  const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as FoundFact[]];
   const text = `${subjectOf(ids)} restarted ${ends.length === 1 ? 'once' : `${ends.length} times`} in the last 15 minutes.`;
   if (ids[0]) facts.push({ kind: 'restart', subject: ids[0], atMs, text });
   const loopMs = Math.min(...all.filter(isFlapping).map(({ sinceMs }) => sinceMs));

@@ -12,16 +12,19 @@ import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import { maxReasons } from './reasons.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
-export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, verdicts: Verdicts): Sliced<Found[]> {
+export function* findingCallFacts(
+  { service, verdict, covers, catalog }: Scene,
+  verdicts: Verdicts,
+): Sliced<FoundFact[]> {
   const findings = yield* verdicts.findingCalls();
   const excused = (findings.get(service) ?? []).filter((each) => each.role === 'excused' && covers(each.environment));
   const keys = new Set(excused.map(({ callReport }) => callerKeyOf(callReport)));
   const cutOff = [...new Set(excused.map(({ callReport }) => callReport.caller.name))]
     .flatMap((name) => findings.get(name) ?? [])
     .filter(({ role, callReport }) => role === 'cut_off' && keys.has(callerKeyOf(callReport)));
-  const facts = [verdict.failing_calls, yield* describingCalls(catalog, cutOff)].flatMap((calls): Found[] =>
+  const facts = [verdict.failing_calls, yield* describingCalls(catalog, cutOff)].flatMap((calls): FoundFact[] =>
     calls
       ? [{ kind: 'calls', subject: calls.instances[0] ?? service, atMs: Date.parse(calls.since), text: calls.text }]
       : [],
@@ -49,7 +52,11 @@ export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, 
 }
 
 /** States each direct dependency that is in trouble or has just failed, and each indirect one that no local instance serves. */
-export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known: readonly Found[]): Sliced<Found[]> {
+export function* findingDependencyFacts(
+  scene: Scene,
+  verdicts: Verdicts,
+  known: readonly FoundFact[],
+): Sliced<FoundFact[]> {
   const own = metadataOf(scene);
   const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
   const names = new Set(direct);

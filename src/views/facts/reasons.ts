@@ -7,7 +7,7 @@ import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
 import { counted, labelOf, listOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
 /** The instances with further reasons are only named. */
 export const maxReasons = 5;
@@ -27,7 +27,7 @@ export function* describingLosses(
   sources: Sources,
   current: readonly Loss[],
   earlier: readonly Loss[],
-): Sliced<Found[]> {
+): Sliced<FoundFact[]> {
   const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
   const rest: Loss[] = [];
   // Failures come before planned work, because they may not all get a sentence.
@@ -45,7 +45,7 @@ export function* describingLosses(
   return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], text, losses: rest }] : facts;
 }
 
-function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): Found {
+function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): FoundFact {
   const losses = now.length > 0 ? now : before;
   const latest = losses.reduce((one, other) => (timeOfLoss(other) > timeOfLoss(one) ? other : one));
   const [labels, atMs] = [labelsOf(losses), timeOfLoss(latest)];

@@ -4,13 +4,13 @@ import { isRemoval } from '../../roster/observations.ts';
 import type { Release } from '../why/losses.ts';
 import { releaseClauseOf, sentence, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
 /** Finds the latest new version, if it came recently or shortly before one of the other facts, and has not been rolled back. */
 export function* findingRelease(
   { service, listed, covers, events, nowMs }: Scene,
-  others: readonly Found[],
-): Sliced<Found[]> {
+  others: readonly FoundFact[],
+): Sliced<FoundFact[]> {
   const [running, known] = [new Set<string>(), new Set<string>()];
   for (const { registration, revision } of events[0] ? (listed?.headers() ?? []) : []) {
     if (slice.isOver()) yield;

@@ -19,7 +19,7 @@ export interface Scene extends Records {
 }
 
 /** A fact with the evidence from which `why` judges causes. */
-export interface Found extends Omit<ServiceFact, 'at'> {
+export interface FoundFact extends Omit<ServiceFact, 'at'> {
   readonly atMs?: number | undefined;
   /** The losses that the fact states. For a node, these are the losses that its failure can explain. */
   readonly losses?: readonly Loss[];

@@ -17,9 +17,9 @@ import { tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
-import type { Found, Scene } from './scene.ts';
+import type { FoundFact, Scene } from './scene.ts';
 
-export function* findingTrafficFacts(scene: Scene): Sliced<Found[]> {
+export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
   const { catalog, service, verdict } = scene;
   const { state, region, unserved, drained = [] } = verdict;
   const overdue = drained.filter((each) => each.overdue).map(({ label }) => label);
@@ -33,7 +33,7 @@ export function* findingTrafficFacts(scene: Scene): Sliced<Found[]> {
     ...(yield* describingListed(scene)),
     ...(yield* describingSharedIds(scene)),
   ];
-  return texts.flatMap((text): Found[] => (text ? [{ kind: 'traffic', subject: service, text }] : []));
+  return texts.flatMap((text): FoundFact[] => (text ? [{ kind: 'traffic', subject: service, text }] : []));
 }
 
 function unservedSentenceOf({ interfaces, states }: Unserved): string {

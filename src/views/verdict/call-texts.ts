@@ -7,7 +7,7 @@ import type { FailingCalls } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';
-import { append, type CallEvidence, callerKeyOf, type Finding, servingSubjectOf } from './calls.ts';
+import { append, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
 
 const maxSentences = 3;
 const maxNames = 20;
@@ -27,7 +27,7 @@ const outcomes: Readonly<Record<CallFailure, string>> = {
 /** Returns `undefined` unless a finding needs attention. */
 export function* describingCalls(
   catalog: ReadonlyCatalog,
-  findings: readonly Finding[],
+  findings: readonly CallFinding[],
 ): Sliced<FailingCalls | undefined> {
   const byRole = new Map<string, StoredCallReport[]>();
   for (const { role, callReport } of findings) {

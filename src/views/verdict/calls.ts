@@ -20,7 +20,7 @@ export interface CallEvidence {
 }
 
 /** A current call report, and what it means for one service. */
-export interface Finding {
+export interface CallFinding {
   /**
    * - `fails`: an instance of the service fails the caller.
    * - `disputed`: the same, but the instance answers all calls of as many other callers. Neither side is blamed.
@@ -35,13 +35,13 @@ export interface Finding {
 }
 
 /** The key is the name of a service. */
-export type Findings = ReadonlyMap<string, readonly Finding[]>;
+export type CallFindings = ReadonlyMap<string, readonly CallFinding[]>;
 
-type CurrentCallReport = Omit<Finding, 'role'>;
+type CurrentCallReport = Omit<CallFinding, 'role'>;
 
 /** Requests share the findings for a second if the member has many call reports. */
 const sharing = { fromReports: 1_000, forMs: 1_000 } as const;
-const shared = new WeakMap<CallReports, { readonly atMs: number; readonly findings: Findings }>();
+const shared = new WeakMap<CallReports, { readonly atMs: number; readonly findings: CallFindings }>();
 
 export function callerKeyOf({ caller }: StoredCallReport): string {
   return `${caller.name}/${caller.environment ?? ''}/${caller.id}`;
@@ -56,7 +56,7 @@ export function servingSubjectOf(
   return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
 }
 
-export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<Findings> {
+export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<CallFindings> {
   const known = shared.get(callReports);
   if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
   const byCaller = new Map<string, CurrentCallReport[]>();
@@ -85,7 +85,7 @@ function* assigningRoles(
   catalog: ReadonlyCatalog,
   callers: readonly CurrentCallReport[][],
   nowMs: number,
-): Sliced<Findings> {
+): Sliced<CallFindings> {
   const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
   /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
@@ -103,7 +103,7 @@ function* assigningRoles(
         (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.callReport.address),
       );
   }
-  const findings = new Map<string, Finding[]>();
+  const findings = new Map<string, CallFinding[]>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
     if (!heard.some(({ callReport }) => isAlarming(callReport, nowMs))) continue;
@@ -127,7 +127,7 @@ function aboutUnreached(heard: readonly CurrentCallReport[]): readonly CurrentCa
 
 /** @param cutOffFrom the services that the caller fails to reach because of its own network */
 function addFindings(
-  findings: Map<string, Finding[]>,
+  findings: Map<string, CallFinding[]>,
   catalog: ReadonlyCatalog,
   heard: readonly CurrentCallReport[],
   cutOffFrom: ReadonlySet<string>,

@@ -20,7 +20,7 @@ import type { ReadonlyRosters } from '../../roster/rosters.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
-import { type CallEvidence, type Finding, type Findings, weighingCalls } from './calls.ts';
+import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
 import { failureOf } from './failure.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
@@ -51,7 +51,7 @@ interface Subject {
   readonly listed: ListedService | undefined;
   readonly tallies: Tallies;
   readonly needs: Environments;
-  readonly findings: readonly Finding[] | undefined;
+  readonly findings: readonly CallFinding[] | undefined;
 }
 
 type ShortageFields = Pick<
@@ -86,7 +86,7 @@ export function* addingVerdicts<T extends { readonly name: string }>(
 export class Verdicts {
   readonly #records: Records;
   #lost: LostDependents | undefined;
-  #calls: Findings | undefined;
+  #calls: CallFindings | undefined;
   /** The verdicts on services of which only the needs are known. A few registrations can name thousands of them. */
   readonly #byNeeds = new Map<string, Verdict>();
   readonly #judged = new Map<string, Verdict>();
@@ -101,7 +101,7 @@ export class Verdicts {
     return this.#lost;
   }
 
-  *findingCalls(): Sliced<Findings> {
+  *findingCalls(): Sliced<CallFindings> {
     const { catalog, calls } = this.#records;
     this.#calls ??= calls ? yield* weighingCalls(catalog, calls) : new Map();
     return this.#calls;
@@ -274,7 +274,10 @@ export class Verdicts {
  * A caller that is not listed can name any environment. Its findings go to a verdict that exists anyway, because a further
  * verdict could change whether dependents are ready.
  */
-function placed(findings: readonly Finding[] | undefined, present: Environments): readonly Finding[] | undefined {
+function placed(
+  findings: readonly CallFinding[] | undefined,
+  present: Environments,
+): readonly CallFinding[] | undefined {
   if (!findings) return undefined;
   if (present.size === 0) for (const { environment } of findings) present.add(environment);
   const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];

@@ -7,7 +7,7 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
-import { type Entry, graceMs, isAlarming, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
+import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -50,7 +50,7 @@ export function* findingShortage(
 ): Sliced<Shortage> {
   if (!roster || roster.isAtRest)
     return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
-  const isCovered = ({ of }: Entry): boolean => covers(of.environment);
+  const isCovered = ({ of }: RosterEntry): boolean => covers(of.environment);
   const vacancies = yield* keeping(roster.vacancies.all(), isCovered);
   const starters = roster.starters.all().filter(isCovered);
   const failures = vacancies.filter(({ kind }) => kind === 'failure');
@@ -58,7 +58,7 @@ export function* findingShortage(
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
   };
-  const hasTime = (starter: Entry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
+  const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
   const spare: string[] = [];
   for (const id of tally.unhealthy) {
     if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);

@@ -2,7 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import type { Copies } from '../../registry/sources/copies.ts';
-import type { Budget } from './event-reader.ts';
+import type { ReadBudget } from './event-reader.ts';
 import { investigate, noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf, probedMsOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
@@ -23,7 +23,7 @@ export interface FailedDependency {
 }
 
 /** The state of one search for failed dependencies. */
-export interface Search extends Sources {
+export interface DependencySearch extends Sources {
   readonly copies: Pick<Copies, 'all'>;
   /** The search adds the dependencies that had failed here while a peer region served them, each with that region. */
   readonly servedAbroad: Map<string, string>;
@@ -33,10 +33,10 @@ type Path = Pick<FailedDependency, 'service' | 'through'>;
 
 /** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
 export async function findFailedDependencies(
-  sources: Search,
+  sources: DependencySearch,
   outage: Outage,
   nowMs: number,
-  budget: Budget,
+  budget: ReadBudget,
 ): Promise<readonly FailedDependency[]> {
   const chain: FailedDependency[] = [];
   const visited = new Set([outage.loss.instance.registration.name]);
@@ -57,11 +57,11 @@ function firstFailureOf({ loss }: Outage): Loss | undefined {
 /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function findFailedBefore(
-  sources: Search,
+  sources: DependencySearch,
   loss: Loss,
   visited: Set<string>,
   nowMs: number,
-  budget: Budget,
+  budget: ReadBudget,
 ): Promise<FailedDependency | undefined> {
   let level: Path[] = dependenciesOf(loss.instance).map((service) => ({ service, through: [] }));
   if (level.length === 0) return undefined;
@@ -122,7 +122,7 @@ function explains(outage: Outage, loss: Loss): boolean {
 
 /** Returns a peer region whose copy of a service serves an environment, and was already there at a time. */
 function* findingServingRegion(
-  { copies }: Search,
+  { copies }: DependencySearch,
   service: string,
   { instance }: Loss,
   atMs: number,

@@ -25,11 +25,11 @@ const waitingPageCost = 1 / 32;
 const eventsPerBatch = 250;
 
 /** Limits the reads from the archive. The unit is the read of one page. Several walks can share one budget. */
-export interface Budget {
+export interface ReadBudget {
   left: number;
 }
 
-export interface Batch {
+export interface EventBatch {
   readonly events: Events;
   /** It is set at the end of a stretch of the history: the walk has returned all events as far as this time. */
   readonly reachedMs?: number | undefined;
@@ -43,7 +43,7 @@ export interface Walk {
   readonly direction: Direction;
   /** The walk can end once it has passed this time. */
   readonly limitMs?: number | undefined;
-  readonly budget: Budget;
+  readonly budget: ReadBudget;
 }
 
 /**
@@ -102,7 +102,7 @@ export class EventReader {
    * @returns whether the walk reached its limit or the end of the history, and did not run out of its budget
    */
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-  async *walk(walk: Walk): AsyncGenerator<Batch, boolean> {
+  async *walk(walk: Walk): AsyncGenerator<EventBatch, boolean> {
     const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service, budget } = walk;
     const search = new IndexSearch({ services: service === undefined ? [] : [service] });
     const isPast = (atMs: number | undefined) => atMs !== undefined && (atMs - limitMs) * direction > 0;
@@ -154,7 +154,7 @@ export class EventReader {
     return true;
   }
 
-  async #read(row: IndexRow | undefined, revision: number, names: readonly string[], budget: Budget) {
+  async #read(row: IndexRow | undefined, revision: number, names: readonly string[], budget: ReadBudget) {
     const { client, check } = this.#requester;
     const page = await (row ? this.#archive?.pageOf(row, names, client) : this.#archive?.around(revision, client));
     check?.();

@@ -20,13 +20,13 @@ import type { RegistryState } from '../../registry/registry-state.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
 import { findingEarlierFailures } from '../facts/instances.ts';
 import { describingLosses } from '../facts/reasons.ts';
-import type { Found } from '../facts/scene.ts';
+import type { FoundFact } from '../facts/scene.ts';
 import { worstNodeProblems } from '../nodes.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
 import { contrasting, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
-import { findFailedDependencies, type Search } from './dependencies.ts';
+import { type DependencySearch, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
 import { type Inquiry, type Investigation, investigate } from './investigation.ts';
@@ -197,7 +197,7 @@ async function explainOutage(
   { state, reader, refusals }: Means,
   { past, searchedMs, hasLater }: Investigation,
   outage: Outage,
-  facts: readonly Found[],
+  facts: readonly FoundFact[],
   isPresent: boolean,
 ): Promise<Account> {
   const { catalog, copies, position } = state;
@@ -241,7 +241,7 @@ async function explainOutage(
 
 /** Finds what was recorded about an outage, and judges each suspect. */
 async function findCauses(
-  sources: Search,
+  sources: DependencySearch,
   outage: Outage,
   registry: RegistryFacts,
   nowMs: number,

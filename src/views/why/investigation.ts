@@ -6,9 +6,9 @@ import { agentService } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';
 import { lapseMs } from '../../roster/roster.ts';
-import type { Budget, EventReader } from './event-reader.ts';
+import type { EventReader, ReadBudget } from './event-reader.ts';
 import { earliestMsOf } from './losses.ts';
-import { type Finding, findingOutage, isPassing, type Question } from './outages.ts';
+import { type FoundOutage, findingOutage, isPassing, type OutageQuery } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { shortlyMs } from './timeline.ts';
 
@@ -25,11 +25,11 @@ export interface Sources {
   readonly reader: EventReader;
 }
 
-export interface Inquiry extends Question {
+export interface Inquiry extends OutageQuery {
   readonly service: string;
   /** The revision at `atMs`, or the last revision. */
   readonly revision: number;
-  readonly budget: Budget;
+  readonly budget: ReadBudget;
   /** The uses of `expect` for the service. */
   readonly expectations?: readonly ClusterEvent[];
   /** Events outside these times are not needed. */
@@ -37,7 +37,7 @@ export interface Inquiry extends Question {
   readonly untilMs?: number | undefined;
 }
 
-export interface Investigation extends Finding {
+export interface Investigation extends FoundOutage {
   readonly past: ServicePast;
   /** The events of the service were read back to this time. */
   readonly searchedMs: number;

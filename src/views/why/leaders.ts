@@ -12,7 +12,7 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRemoval } from '../../roster/observations.ts';
-import type { Budget, EventReader } from './event-reader.ts';
+import type { EventReader, ReadBudget } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';
 import { environmentOf } from './outages.ts';
@@ -53,7 +53,7 @@ export async function findLeaders(
   inquiry: Inquiry,
   past: ServicePast,
   state: Pick<RegistryState, 'clusterEvents' | 'position'>,
-  budget: Budget,
+  budget: ReadBudget,
 ): Promise<readonly Leadership[]> {
   const { service, revision } = inquiry;
   const isMerged = state.position.featureLevel >= mergedElectionsLevel;

@@ -30,7 +30,7 @@ export interface Outage {
   readonly timeline: Timeline;
 }
 
-export interface Question {
+export interface OutageQuery {
   /** A question without a time is about the current or latest outage. */
   readonly atMs: number | undefined;
   readonly nowMs: number;
@@ -43,13 +43,13 @@ export interface Question {
   readonly rosters?: readonly Roster[] | undefined;
 }
 
-export interface Finding {
+export interface FoundOutage {
   readonly outage: Outage | undefined;
   readonly timeline: Timeline;
 }
 
 /** Finds the outage that a question is about. One environment can be down while the service as a whole is not. */
-export function* findingOutage(past: ServicePast, question: Question): Sliced<Finding> {
+export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced<FoundOutage> {
   const environments = new Set<Environment | undefined>();
   for (const instance of past.initial) {
     if (slice.isOver()) yield;
@@ -91,10 +91,10 @@ function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
 
 function* findingIn(
   past: ServicePast,
-  question: Question,
+  question: OutageQuery,
   environment: Environment | undefined,
   covers: Covers,
-): Sliced<Finding> {
+): Sliced<FoundOutage> {
   const { atMs, nowMs, rosters } = question;
   const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
   if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);

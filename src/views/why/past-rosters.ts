@@ -53,11 +53,16 @@ export function* stepsOf(replay: Replay, past: ServicePast): Iterable<Moment> {
   }
 }
 
-export type Census = Pick<Shortage, 'vacancies' | 'alarming' | 'usual'> & { readonly serving: number };
+export type RosterCounts = Pick<Shortage, 'vacancies' | 'alarming' | 'usual'> & { readonly serving: number };
 
 /** Reads the rosters as the verdict does. `serving` is the number of serving instances in the covered environments. */
-export function* counting(rosters: readonly Roster[], covers: Covers, serving: number, unseen = 0): Sliced<Census> {
-  let census: Census = { serving, usual: serving, vacancies: [], alarming: [] };
+export function* counting(
+  rosters: readonly Roster[],
+  covers: Covers,
+  serving: number,
+  unseen = 0,
+): Sliced<RosterCounts> {
+  let census: RosterCounts = { serving, usual: serving, vacancies: [], alarming: [] };
   for (const roster of rosters) {
     const tally = { ...emptyTally(), serving: Math.min(serving, roster.serving + unseen) };
     const { vacancies, alarming, usual } = yield* findingShortage(roster, tally, covers, 0);

@@ -10,7 +10,7 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
-import type { Found } from '../facts/scene.ts';
+import type { FoundFact } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';
 import { productionFirst } from '../verdict/needs.ts';
@@ -30,7 +30,7 @@ export interface Account extends Explanation {
 interface Present {
   readonly records: Records;
   readonly verdict: Verdict;
-  readonly facts: readonly Found[];
+  readonly facts: readonly FoundFact[];
   readonly claims: ReadonlyClaimTable;
   readonly inquiry: Inquiry;
   readonly investigation: Investigation;

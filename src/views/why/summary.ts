@@ -5,7 +5,7 @@ import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { clauseOfAll, describingLosses, reasonKeyOf } from '../facts/reasons.ts';
-import type { Found } from '../facts/scene.ts';
+import type { FoundFact } from '../facts/scene.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { Suspect } from './contrast.ts';
 import type { FailedDependency } from './dependencies.ts';
@@ -21,7 +21,7 @@ export interface Story extends RegistryFacts, Pick<OutageSurroundings, 'region' 
   readonly chain: readonly FailedDependency[];
   readonly suspects: readonly Suspect[];
   /** The current facts, which are not repeated. A question about an earlier time has none. */
-  readonly facts: readonly Found[];
+  readonly facts: readonly FoundFact[];
 }
 
 /** Returns a phrase such as "was partly down in staging from … to …". */

@@ -4,7 +4,7 @@ import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import type { Budget, Walk } from './event-reader.ts';
+import type { ReadBudget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
 import type { Outage } from './outages.ts';
@@ -42,7 +42,11 @@ export interface OutageSurroundings {
   readonly silence?: SharedSilence | undefined;
 }
 
-export async function findSurroundings(sources: Sources, outage: Outage, budget: Budget): Promise<OutageSurroundings> {
+export async function findSurroundings(
+  sources: Sources,
+  outage: Outage,
+  budget: ReadBudget,
+): Promise<OutageSurroundings> {
   const { reader, catalog } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;

@@ -21,7 +21,7 @@ import {
   type Moment,
   type Release,
 } from './losses.ts';
-import { type Census, type Covers, counting, type ServicePast, stepsOf } from './past-rosters.ts';
+import { type Covers, counting, type RosterCounts, type ServicePast, stepsOf } from './past-rosters.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
@@ -58,7 +58,7 @@ export class Timeline {
   readonly alarms: Downtime[] = [];
   readonly spans: Span[] = [];
   /** What the rosters said at the time of the question. */
-  census: Census = { serving: 0, usual: 0, vacancies: [], alarming: [] };
+  census: RosterCounts = { serving: 0, usual: 0, vacancies: [], alarming: [] };
   readonly releases: Release[] = [];
   /** The crash loops that the rosters have found. The key is the time of the first failure, and the value that of the latest. */
   readonly loops = new Map<number, number>();
@@ -129,7 +129,7 @@ export class Timeline {
     return this.#replay.rosters.of(this.#past.service);
   }
 
-  *#readingRosters(now: Moment): Sliced<Census> {
+  *#readingRosters(now: Moment): Sliced<RosterCounts> {
     const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
     for (const series of this.#rosters.flatMap(({ failureSeries }) => failureSeries))
       if (isFlapping(series) && this.covers(series.environment))

@@ -6,7 +6,7 @@ import type { AddressInfo, Server } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import protobuf from 'protobufjs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { CheckRunner, type Probe, type Result } from '../../../src/agent/services/check-runner.ts';
+import { type CheckOutcome, CheckRunner, type Probe } from '../../../src/agent/services/check-runner.ts';
 import { readCheck } from '../../../src/agent/services/definitions.ts';
 import { systemProbe } from '../../../src/agent/services/probing.ts';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
@@ -134,7 +134,7 @@ test('the thresholds apply after the first result, also to a script without outp
 });
 
 test('a changed check starts only after its earlier run has ended, whose result does not count', async () => {
-  const runs: { signal: AbortSignal; end: (result: Result) => void }[] = [];
+  const runs: { signal: AbortSignal; end: (result: CheckOutcome) => void }[] = [];
   const { time, runner, changes } = runnerWith((_, signal) => new Promise((end) => runs.push({ signal, end })));
   runner.run([checkOf({ Args: ['old'] })]);
   await time.pass(5_000);

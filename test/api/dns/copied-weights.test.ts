@@ -1,7 +1,7 @@
 /** The copy of an instance that was registered through Consul's API has the same weight in DNS as its original. */
 
 import { expect, onTestFinished, test } from 'vitest';
-import { type Copy, copyOf } from '../../../src/sync/regions/copies.ts';
+import { copyOf, type RegionCopy } from '../../../src/sync/regions/copies.ts';
 import { call } from '../../harness/rest.ts';
 import { serveDns } from './dns-member.ts';
 import { startWithRegions } from './region-member.ts';
@@ -29,7 +29,7 @@ test("with a warning, with an operator's weight, and with both", async () => {
   for await (const event of running.member.registry.watch({ services: ['web'], initial: true, consul: true })) {
     if (event.type !== 'current') break;
     const { name, id } = event.record;
-    await running.copy('us', name, id, '', (copyOf(event.record, { name, id: `us-${id}` }) as Copy).instance);
+    await running.copy('us', name, id, '', (copyOf(event.record, { name, id: `us-${id}` }) as RegionCopy).instance);
   }
   const weightsAndPorts = async (name: string) =>
     [await dns.find(name, 'SRV')].flat().map((record) => record.split(' ', 2).join(' '));

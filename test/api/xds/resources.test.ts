@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Candidate, grouping } from '../../../src/api/xds/groups.ts';
+import { grouping, type XdsCandidate } from '../../../src/api/xds/groups.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, serveXds } from './xds-client.ts';
@@ -114,7 +114,7 @@ test('equal addresses are merged in any spelling, and instances without an IP ad
   ]);
 });
 
-const candidate = (port: number, more: Partial<Candidate>): Candidate => ({
+const candidate = (port: number, more: Partial<XdsCandidate>): XdsCandidate => ({
   ...{ host: '10.0.0.1', port, choice: 1, region: '', weight: 100, registeredAtMs: 0, upRevision: 0 },
   ...{ datacenter: '', zone: '', preference: 0 },
   ...more,

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { DevJournal, type Observation } from '../../../src/cli/dev/dev-journal.ts';
+import { DevJournal, type StatusObservation } from '../../../src/cli/dev/dev-journal.ts';
 import { finding } from '../../../src/model/advice/sentences.ts';
 import type { ClusterStatus } from '../../../src/model/service.ts';
 import { statusOf } from '../scripted-member.ts';
 
-const silence: Observation = { type: 'silence' };
+const silence: StatusObservation = { type: 'silence' };
 
 /** What a member says that knows of this leader. */
-function says(leader: string | null, term: number, serves = true): Observation {
+function says(leader: string | null, term: number, serves = true): StatusObservation {
   return { type: 'answer', status: statusOf(leader, { term }) as ClusterStatus, serves };
 }
 
@@ -39,7 +39,7 @@ describe('the journal of a cluster', () => {
 
   it('repeats the advice of a member that waits for its operator, once and not at once', () => {
     const journal = journalOfThree();
-    const waits: Observation = {
+    const waits: StatusObservation = {
       type: 'answer',
       status: statusOf(null, { advice: 'Waiting for node-3.', findings: [finding('founding', [])] }) as ClusterStatus,
       serves: false,

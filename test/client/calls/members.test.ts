@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Attempts } from '../../../src/client/calls/attempts.ts';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
-import type { Transport } from '../../../src/client/calls/member.ts';
+import type { ClientTransport } from '../../../src/client/calls/member.ts';
 import { Members } from '../../../src/client/calls/members.ts';
 import { RegistryCalls } from '../../../src/client/calls/registry-calls.ts';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
@@ -36,9 +36,9 @@ class StatusOnly {
       health: async () => ({ status: this.isHealthy ? 'healthy' : 'unhealthy' }),
       close: () => {},
     });
-    const transport: Transport = {
+    const transport: ClientTransport = {
       ...restTransport,
-      connect: connect as unknown as Transport['connect'],
+      connect: connect as unknown as ClientTransport['connect'],
       isAsSafe: () => true,
     };
     const facilities = { ...systemFacilities, monotonicMs: () => this.nowMs, random: () => 0.999 };
@@ -189,7 +189,11 @@ test('a call that waits for a retry goes to another member if discovery removes 
       return () => timers.delete(callback);
     },
   };
-  const transport = { ...restTransport, connect: connect as unknown as Transport['connect'], isAsSafe: () => true };
+  const transport = {
+    ...restTransport,
+    connect: connect as unknown as ClientTransport['connect'],
+    isAsSafe: () => true,
+  };
   const calls = new RegistryCalls(transport, ['a'], { environment: facilities });
   const othersRun = () => new Promise(setImmediate);
   await calls.list();
@@ -234,7 +238,7 @@ test('a program that only watches looks for new members once a minute', async ()
     },
     close: () => {},
   });
-  const transport = { ...restTransport, connect: connect as unknown as Transport['connect'] };
+  const transport = { ...restTransport, connect: connect as unknown as ClientTransport['connect'] };
   const facilities = { ...systemFacilities, monotonicMs: () => nowMs };
   const calls = new RegistryCalls(transport, ['a'], { environment: facilities });
   for await (const _ of calls.watch({})) {

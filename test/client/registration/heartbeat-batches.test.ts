@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
-import { HeartbeatBatches } from '../../../src/client/registration/heartbeat-batches.ts';
+import { HeartbeatSender } from '../../../src/client/registration/heartbeat-batches.ts';
 import type { HeartbeatsResult } from '../../../src/model/records.ts';
 
 test('a heartbeat does not wait for a member that does not respond to an earlier one', async () => {
   const sent: (readonly unknown[])[] = [];
-  const batches = new HeartbeatBatches({
+  const batches = new HeartbeatSender({
     facilities: systemFacilities,
     heartbeats(targets) {
       sent.push(targets);

@@ -11,7 +11,7 @@ import { consulRoutes } from '../../../src/api/consul/routes.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { mcpRoute } from '../../../src/api/mcp/route.ts';
 import { operations } from '../../../src/api/operations.ts';
-import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
+import type { ApiEndpoint } from '../../../src/api/rest/contract/endpoint.ts';
 import { hostedPath } from '../../../src/model/nodes/hosted.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
@@ -160,7 +160,7 @@ test("REST, gRPC, MCP and Consul's API together have every operation", () => {
   ]);
 });
 
-const onlyMembers = ({ operation }: Endpoint) =>
+const onlyMembers = ({ operation }: ApiEndpoint) =>
   operation.right === 'admin' || operation.right === 'backup' || operation === operations.serviceMetrics;
 
 test('a gateway gives nobody the metrics of services', async () => {

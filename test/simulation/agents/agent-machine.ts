@@ -2,8 +2,8 @@ import type { Engine } from '../../../src/agent/containers/engine.ts';
 import { DnsResolver } from '../../../src/agent/forward/dns-resolver.ts';
 import { Failover } from '../../../src/agent/forward/failover.ts';
 import {
-  ConnectionError,
   MemberConnection,
+  NoResponseError,
   type Outgoing,
   type Reply,
 } from '../../../src/agent/forward/member-connection.ts';
@@ -173,7 +173,7 @@ export class AgentMachine {
   #send(agent: SimulatedProcess, host: Host, { method, target, body }: Outgoing, signal: AbortSignal): Promise<Reply> {
     if (!agent.isAlive) return never();
     return new Promise((resolve, reject) => {
-      const fail = (cause: string, wasSent: boolean) => agent.run(() => reject(new ConnectionError(cause, wasSent)));
+      const fail = (cause: string, wasSent: boolean) => agent.run(() => reject(new NoResponseError(cause, wasSent)));
       if (signal.aborted) return fail('aborted', false);
       signal.addEventListener('abort', () => fail('aborted', true));
       if (host === this.unreachable || this.isCut) return;

@@ -1,7 +1,7 @@
 /** A program that calls a service by its name. The real rules choose each attempt, and the truth decides its outcome. */
 
 import { type AttemptListener, Balancer } from '../../../src/client/by-name/balancer.ts';
-import { Call } from '../../../src/client/by-name/call.ts';
+import { BalancedCall } from '../../../src/client/by-name/call.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SimulatedRandom } from '../random.ts';
@@ -71,7 +71,7 @@ export class CallerByName {
 
   async #send(method: string): Promise<void> {
     const { truth } = this.#fleet;
-    const call = new Call(this.#balancer, { method, resource: '/', hasIdempotencyKey: false, session: null });
+    const call = new BalancedCall(this.#balancer, { method, resource: '/', hasIdempotencyKey: false, session: null });
     const judged = this.#promise.begin(method);
     for (let goesOn = true; goesOn; ) {
       const address = call.url('/', '').slice('http://'.length);

@@ -1,7 +1,7 @@
 /** Reads the reports as somebody on call would, and puts them into words for the story. */
 
 import { readProblems } from '../../../src/api/mcp/problems.ts';
-import type { Reader } from '../../../src/api/mcp/reader.ts';
+import type { McpReader } from '../../../src/api/mcp/reader.ts';
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
@@ -50,7 +50,7 @@ export async function readReports({ registry }: Member, { name, environment }: S
   const lines = rest.filter((line) => isAbout(name, line));
   const narrowed = problemsIn(overview, environment);
   // The tool gets the overview that was read already, because a further request would change the course of the day.
-  const tool = await readProblems({ run: async () => ({ value: narrowed }) } as unknown as Reader, 'stale');
+  const tool = await readProblems({ run: async () => ({ value: narrowed }) } as unknown as McpReader, 'stale');
   const row = rest.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
   return {
     problem: problem?.needs_attention ? problem : undefined,

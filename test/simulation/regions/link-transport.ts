@@ -1,4 +1,4 @@
-import type { Member, Transport } from '../../../src/client/calls/member.ts';
+import type { ClientTransport, RemoteMember } from '../../../src/client/calls/member.ts';
 import type { Member as RunningMember } from '../../../src/member/member.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { AnyWatchEvent } from '../../../src/model/records.ts';
@@ -13,7 +13,7 @@ const defaultTimeoutMs = 10_000;
 type Running = Pick<Host, 'member' | 'process'>;
 
 /** Connects the client core in one process with the members of one cluster, over a link that can fail. */
-export class LinkTransport implements Transport {
+export class LinkTransport implements ClientTransport {
   readonly #caller: SimulatedProcess;
   readonly #link: Link;
   readonly #hosts: readonly Host[];
@@ -33,7 +33,7 @@ export class LinkTransport implements Transport {
     this.#silences++;
   }
 
-  connect(address: string): Member {
+  connect(address: string): RemoteMember {
     const host = this.#hosts.find(({ id }) => id === address);
     if (!host) throw new Error(`There is no host ${address}.`);
     return memberOver(

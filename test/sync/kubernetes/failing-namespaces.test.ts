@@ -4,7 +4,11 @@ import type { Omissions, SourceInstance } from '../../../src/model/sources/sourc
 import { WantedState } from '../../../src/sync/holder/wanted-state.ts';
 import { Exporter } from '../../../src/sync/kubernetes/exporter.ts';
 import { Importer } from '../../../src/sync/kubernetes/importer.ts';
-import { KubernetesError, type ObjectEvent, type Selection } from '../../../src/sync/kubernetes/kubernetes-api.ts';
+import {
+  KubernetesError,
+  type ObjectEvent,
+  type ResourceSelection,
+} from '../../../src/sync/kubernetes/kubernetes-api.ts';
 import type { EndpointSlice } from '../../../src/sync/kubernetes/objects.ts';
 import { WatchedLists } from '../../../src/sync/kubernetes/watched-lists.ts';
 import { contextFor } from './context.ts';
@@ -30,9 +34,10 @@ class Cluster {
   readonly requests: string[] = [];
   readonly writes: string[] = [];
   writeFailure: Error | null = null;
-  #watches: { selection: Selection; onEvent(event: ObjectEvent<never>): void; reject(error: Error): void }[] = [];
+  #watches: { selection: ResourceSelection; onEvent(event: ObjectEvent<never>): void; reject(error: Error): void }[] =
+    [];
 
-  async list<Item>({ resource, namespace, labelSelector }: Selection) {
+  async list<Item>({ resource, namespace, labelSelector }: ResourceSelection) {
     this.#receive(namespace, `list ${resource}`);
     const name = labelSelector.includes('export') ? 'web' : 'db';
     const labelled = service(name, { [labelSelector]: name }, {}, `${namespace}`);
@@ -41,7 +46,7 @@ class Cluster {
   }
 
   async watch(
-    selection: Selection,
+    selection: ResourceSelection,
     version: string,
     listener: { onOpen(): void; onEvent(event: ObjectEvent<never>): void },
   ): Promise<void> {

@@ -5,7 +5,7 @@ import type { SourceInstance } from '../../../src/model/sources/sources.ts';
 import type { SourceHolderEvent } from '../../../src/sync/holder/source-holder.ts';
 import { Exporter } from '../../../src/sync/kubernetes/exporter.ts';
 import { Importer } from '../../../src/sync/kubernetes/importer.ts';
-import { KubernetesError, type Selection } from '../../../src/sync/kubernetes/kubernetes-api.ts';
+import { KubernetesError, type ResourceSelection } from '../../../src/sync/kubernetes/kubernetes-api.ts';
 import type { EndpointSlice, KubernetesObject, Resource } from '../../../src/sync/kubernetes/objects.ts';
 import { WatchedLists } from '../../../src/sync/kubernetes/watched-lists.ts';
 import { contextFor } from './context.ts';
@@ -24,12 +24,12 @@ class ScriptedApi {
   readonly writes: string[] = [];
   readonly watches: ((error: Error) => void)[] = [];
 
-  async list<Item>({ resource }: Selection) {
+  async list<Item>({ resource }: ResourceSelection) {
     if (this.failures[resource]) throw this.failures[resource];
     return { items: this.objects[resource] as Item[], version: '1' };
   }
 
-  watch(_selection: Selection, _version: string, listener: { onOpen(): void }): Promise<void> {
+  watch(_selection: ResourceSelection, _version: string, listener: { onOpen(): void }): Promise<void> {
     listener.onOpen();
     return new Promise((_, reject) => this.watches.push(reject));
   }

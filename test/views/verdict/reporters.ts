@@ -2,7 +2,7 @@
 
 import { Registry } from 'prom-client';
 import { expect } from 'vitest';
-import type { Reader } from '../../../src/api/mcp/reader.ts';
+import type { McpReader } from '../../../src/api/mcp/reader.ts';
 import { tools } from '../../../src/api/mcp/tools.ts';
 import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
 import { operations } from '../../../src/api/operations.ts';
@@ -108,7 +108,7 @@ export async function callTool(question: ReturnType<typeof readsOf>, name: strin
     [operations.list, () => ({ instances: [], next: null })],
     [operations.history, () => ({ changes: [], next: null })],
   ]);
-  const reader = { run: async (operation: unknown) => ({ value: results.get(operation)?.() }) } as unknown as Reader;
+  const reader = { run: async (operation: unknown) => ({ value: results.get(operation)?.() }) } as unknown as McpReader;
   return Object(await tools.find(({ definition }) => definition.name === name)?.call(reader, input));
 }
 

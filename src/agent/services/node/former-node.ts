@@ -3,7 +3,7 @@ import type { Facilities } from '../../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
 import type { HeartbeatTarget } from '../../../model/records.ts';
 import { type MemberCalls, RefusalError } from '../member-calls.ts';
-import type { Log } from '../problems.ts';
+import type { HostLog } from '../problems.ts';
 
 /** An instance that this agent registered under an earlier name of its node. */
 export interface FormerInstance {
@@ -20,11 +20,11 @@ export class FormerNode {
   instances: readonly FormerInstance[] = [];
   readonly #members: MemberCalls;
   readonly #facilities: Facilities;
-  readonly #log: Log;
+  readonly #log: HostLog;
   readonly #onChange: () => void;
   #cancel: (() => void) | null = null;
 
-  constructor(members: MemberCalls, facilities: Facilities, log: Log, onChange: () => void) {
+  constructor(members: MemberCalls, facilities: Facilities, log: HostLog, onChange: () => void) {
     this.#members = members;
     this.#facilities = facilities;
     this.#log = log;

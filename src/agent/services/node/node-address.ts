@@ -1,5 +1,5 @@
 import { type Facilities, sleep } from '../../../client/calls/facilities.ts';
-import type { Log } from '../problems.ts';
+import type { HostLog } from '../problems.ts';
 
 /**
  * Returns the address at which other machines reach this one now, or `null` if there is none. It never rejects.
@@ -15,9 +15,9 @@ export class NodeAddress {
   value: string;
   isLost = false;
   readonly #find: FindAddress;
-  readonly #log: Log;
+  readonly #log: HostLog;
 
-  constructor(configured: string, find: FindAddress | undefined, log: Log) {
+  constructor(configured: string, find: FindAddress | undefined, log: HostLog) {
     this.value = configured;
     this.#find = find ?? (async () => configured);
     this.#log = log;

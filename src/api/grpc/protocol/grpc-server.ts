@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import type { ConnectionOptions } from '../../../http2/connection.ts';
-import type { Field } from '../../../http2/hpack/tables.ts';
+import type { FieldLine } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
@@ -31,8 +31,8 @@ const quietChecks = 3;
 /** Pairs of an HTTP/2 path and the method that it names. */
 export type Methods = Iterable<readonly [string, Method]>;
 
-const unsupportedMediaType: readonly Field[] = [{ name: ':status', value: '415' }];
-const methodNotAllowed: readonly Field[] = [
+const unsupportedMediaType: readonly FieldLine[] = [{ name: ':status', value: '415' }];
+const methodNotAllowed: readonly FieldLine[] = [
   { name: ':status', value: '405' },
   { name: 'allow', value: 'POST' },
 ];

@@ -1,30 +1,30 @@
 import { status as grpcStatus, type Metadata } from '@grpc/grpc-js';
-import type { Field } from '../../../http2/hpack/tables.ts';
+import type { FieldLine } from '../../../http2/hpack/tables.ts';
 
-const contentType: Field = { name: 'content-type', value: 'application/grpc+proto' };
-const acceptEncoding: Field = { name: 'grpc-accept-encoding', value: 'identity,gzip' };
-const statusOk: Field = { name: 'grpc-status', value: '0' };
+const contentType: FieldLine = { name: 'content-type', value: 'application/grpc+proto' };
+const acceptEncoding: FieldLine = { name: 'grpc-accept-encoding', value: 'identity,gzip' };
+const statusOk: FieldLine = { name: 'grpc-status', value: '0' };
 
 /** The gRPC status with which a call ends. */
 export interface CallStatus {
   readonly code: number;
   readonly details?: string;
   /** Additional trailers. They are sent unchecked, so they must be valid HTTP/2 fields. */
-  readonly fields?: readonly Field[];
+  readonly fields?: readonly FieldLine[];
 }
 
-export const responseHead: readonly Field[] = [{ name: ':status', value: '200' }, contentType, acceptEncoding];
+export const responseHead: readonly FieldLine[] = [{ name: ':status', value: '200' }, contentType, acceptEncoding];
 
 /** These fields are sent in full once per connection, and as references to the HPACK table after that. */
-export const repeatedFields: ReadonlySet<Field> = new Set([contentType, acceptEncoding, statusOk]);
+export const repeatedFields: ReadonlySet<FieldLine> = new Set([contentType, acceptEncoding, statusOk]);
 
-export function fieldValue(fields: readonly Field[], name: string): string | undefined {
+export function fieldValue(fields: readonly FieldLine[], name: string): string | undefined {
   for (const field of fields) if (field.name === name) return field.value;
   return undefined;
 }
 
-export function fieldsOf(metadata: Metadata): Field[] {
-  const fields: Field[] = [];
+export function fieldsOf(metadata: Metadata): FieldLine[] {
+  const fields: FieldLine[] = [];
   for (const [name, values] of Object.entries(metadata.toJSON())) {
     for (const value of values) {
       fields.push({ name, value: typeof value === 'string' ? value : value.toString('base64') });
@@ -33,7 +33,7 @@ export function fieldsOf(metadata: Metadata): Field[] {
   return fields;
 }
 
-export function trailersOf({ code, details = '', fields = [] }: CallStatus): Field[] {
+export function trailersOf({ code, details = '', fields = [] }: CallStatus): FieldLine[] {
   if (code === grpcStatus.OK) return [statusOk, ...fields];
   const message = encodeURI(Buffer.from(details).toString());
   return [{ name: 'grpc-status', value: String(code) }, { name: 'grpc-message', value: message }, ...fields];

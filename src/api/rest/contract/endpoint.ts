@@ -24,7 +24,7 @@ export type Prefix = '/v1' | '';
  * endpoint does not list what can be derived: the headers of all responses, and the errors that any request, body,
  * parameter or token can cause.
  */
-export interface Endpoint {
+export interface ApiEndpoint {
   /** The OpenAPI `operationId`. Generated clients use it as a method name, so it must not change. */
   readonly id: string;
   readonly operation: Operation;
@@ -47,7 +47,7 @@ export interface Endpoint {
   /** Parameters that only this endpoint has, or that mean something else here than for instances. */
   readonly ownParameters?: readonly OwnParameter[];
   readonly headers?: readonly RequestHeader[];
-  readonly body?: Body;
+  readonly body?: BodySpec;
   /** The successful responses, by their HTTP status. */
   readonly responses: Readonly<Record<number, SuccessfulResponse>>;
   readonly errors?: readonly ErrorCode[];
@@ -66,7 +66,7 @@ export interface OwnParameter {
 /** The parsed value of a parameter, with the type of its schema and not as the text in a URL. */
 export type ParameterValue = string | number | boolean | readonly string[];
 
-export interface Body {
+export interface BodySpec {
   readonly schema: SchemaName;
   readonly required: boolean;
   readonly example: unknown;
@@ -99,9 +99,9 @@ export function readResponses(
   return {
     200: { description, headers, content: json(schema) },
     304: { description: 'Not modified: the response that If-None-Match names is still current.', headers },
-  } as const satisfies Endpoint['responses'];
+  } as const satisfies ApiEndpoint['responses'];
 }
 
-export function responding(description: string, schema: Parameters<typeof json>[0]): Endpoint['responses'] {
+export function responding(description: string, schema: Parameters<typeof json>[0]): ApiEndpoint['responses'] {
   return { 200: { description, headers: ['Cache-Control'], content: json(schema) } };
 }

@@ -4,9 +4,9 @@ import { claimId, knownClaimState, locksCursor } from '../../../model/locks/lock
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { serviceName } from '../../../model/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
-import { type Endpoint, json, type OwnParameter, responding } from './endpoint.ts';
+import { type ApiEndpoint, json, type OwnParameter, responding } from './endpoint.ts';
 
-const ofLocks = { group: 'Locks', prefixes: ['/v1', ''] } as const satisfies Partial<Endpoint>;
+const ofLocks = { group: 'Locks', prefixes: ['/v1', ''] } as const satisfies Partial<ApiEndpoint>;
 
 const lockName: OwnParameter = {
   in: 'path',
@@ -46,7 +46,7 @@ export const claimLock = {
   },
   responses: responding('The claim.', 'Claim'),
   errors: ['not_found', 'rate_limit_exceeded'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const renewClaim = {
   ...ofClaims,
@@ -60,7 +60,7 @@ export const renewClaim = {
     'Renews a claim, whether it holds the lock or waits. Send it after each third of the ttl. Stop your work if the response is 404 or its state is not held, and also when 80 % of the ttl have passed since you sent the last renewal that succeeded.',
   responses: responding('The claim after the renewal.', 'Claim'),
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const awaitClaim = {
   ...ofClaims,
@@ -88,7 +88,7 @@ export const awaitClaim = {
   ],
   responses: responding('The claim.', 'Claim'),
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const revokeLock = {
   ...ofLocks,
@@ -104,7 +104,7 @@ export const revokeLock = {
   body: { schema: 'Revocation', required: false, example: { environment: 'production' } },
   responses: responding('The lock after the revocation.', 'Lock'),
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const releaseClaim = {
   ...ofClaims,
@@ -117,7 +117,7 @@ export const releaseClaim = {
     'Ends the claim, whether it holds the lock or waits. Stop your work first, because the next claim gets the lock at once. It is no error if the claim has ended already.',
   responses: responding('The claim has ended.', 'ReleaseResult'),
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listLocks = {
   ...ofLocks,
@@ -146,4 +146,4 @@ export const listLocks = {
     },
   },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

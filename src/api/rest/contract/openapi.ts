@@ -1,6 +1,6 @@
 import { type ErrorCode, RegistryError } from '../../../model/errors.ts';
 import { errorTable, retryAfterSeconds } from '../../error-table.ts';
-import { type Content, type Endpoint, groups, type ParameterValue, type SuccessfulResponse } from './endpoint.ts';
+import { type ApiEndpoint, type Content, groups, type ParameterValue, type SuccessfulResponse } from './endpoint.ts';
 import {
   headersOfAll,
   pathParameters,
@@ -99,7 +99,7 @@ const description = `The REST API of the service registry. You can send every re
 GET endpoints also accept HEAD. Responses to reads are compressed if you send Accept-Encoding: gzip. An unknown path returns 404 not_found, and an unsupported method 405 method_not_allowed. Any request can fail with 408 if it does not arrive in time, and with 431 if its headers are too long.`;
 
 /** Generates the document from the table of routes. */
-export function describeApi(endpoints: readonly Endpoint[]): OpenApiDocument {
+export function describeApi(endpoints: readonly ApiEndpoint[]): OpenApiDocument {
   const responses: Record<string, OpenApiResponse> = {};
   for (const [httpStatus, code] of refusedEarly) addError(responses, httpStatus, [code]);
   const parameters = describeParameters();
@@ -162,7 +162,7 @@ function serverOf(prefix: string): OpenApiServer {
 }
 
 function describeOperation(
-  endpoint: Endpoint,
+  endpoint: ApiEndpoint,
   parameters: Parameters,
   responses: Record<string, OpenApiResponse>,
 ): OpenApiOperation {
@@ -241,7 +241,7 @@ function queryParameter(name: QueryParameter): OpenApiParameter {
 }
 
 function parametersOf(
-  { path, query = [], headers = [], limit, ownParameters = [], example = {} }: Endpoint,
+  { path, query = [], headers = [], limit, ownParameters = [], example = {} }: ApiEndpoint,
   parameters: Parameters,
 ): OpenApiOperation['parameters'] {
   const own = new Map(ownParameters.map((each) => [keyOf(each.in, each.name), each]));
@@ -293,7 +293,7 @@ function componentOf(name: SchemaName): Reference & JsonSchema {
 
 /** The errors that an operation lists, and those that follow from its parameters and body. */
 function errorsOf(
-  { path, query = [], body, operation, errors = [] }: Endpoint,
+  { path, query = [], body, operation, errors = [] }: ApiEndpoint,
   responses: Record<string, OpenApiResponse>,
 ): Readonly<Record<string, Reference>> {
   const writes = operation.right === 'write';

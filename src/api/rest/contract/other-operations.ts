@@ -1,5 +1,5 @@
 import { operations } from '../../operations.ts';
-import { type Endpoint, json } from './endpoint.ts';
+import { type ApiEndpoint, json } from './endpoint.ts';
 
 /** This file declares the endpoints for monitoring, for operators, and for the description of the API. */
 
@@ -7,7 +7,7 @@ const looks = {
   group: 'Operations',
   method: 'GET',
   prefixes: ['/v1'],
-} as const satisfies Partial<Endpoint>;
+} as const satisfies Partial<ApiEndpoint>;
 
 const adminOnly =
   'Requires the admin token, which is derived from the cluster secret, or a token with the right admin. Without a cluster secret, the request must come from the machine of the member, with the token for writes if there is one.';
@@ -34,7 +34,7 @@ export const getHealth = {
       content: json('UnhealthyReport'),
     },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getLiveness = {
   ...looks,
@@ -45,7 +45,7 @@ export const getLiveness = {
   summary: 'Check that the process runs',
   description: 'Returns text, or JSON if the request accepts it.',
   responses: { 200: { description: 'The process runs.', headers: ['Cache-Control'], content: textOrJson('alive') } },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getReadiness = {
   ...looks,
@@ -63,7 +63,7 @@ export const getReadiness = {
       content: textOrJson('not ready'),
     },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getCluster = {
   ...looks,
@@ -76,7 +76,7 @@ export const getCluster = {
   query: ['hash'],
   responses: { 200: { description: 'The cluster.', headers: ['Cache-Control'], content: json('ClusterStatus') } },
   errors: ['service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getWatchers = {
   ...looks,
@@ -87,7 +87,7 @@ export const getWatchers = {
   description:
     'Returns the open watches and long polls of the member that responds, oldest first. To see all watchers, ask each member. Watches of all services are included. So are watches with filters such as tag, because any instance could get that tag later.',
   responses: { 200: { description: 'The watchers.', headers: ['Cache-Control'], content: json('Watchers') } },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getFigures = {
   ...looks,
@@ -97,7 +97,7 @@ export const getFigures = {
   summary: 'Get the load of the members over time',
   description: 'Returns one value a second for the last two minutes, for charts.',
   responses: { 200: { description: 'The figures.', headers: ['Cache-Control'], content: json('FigureHistory') } },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getMetrics = {
   ...looks,
@@ -114,7 +114,7 @@ export const getMetrics = {
     },
   },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getServiceMetrics = {
   ...looks,
@@ -137,7 +137,7 @@ export const getServiceMetrics = {
     },
   },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getSnapshot = {
   ...looks,
@@ -156,7 +156,7 @@ export const getSnapshot = {
     },
   },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const removeMember = {
   id: 'removeMember',
@@ -171,7 +171,7 @@ export const removeMember = {
     adminOnly,
   responses: { 204: { description: 'The member has left the cluster.', headers: ['Cache-Control'] } },
   errors: ['validation_error', 'not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const moveLeadership = {
   id: 'moveLeadership',
@@ -184,7 +184,7 @@ export const moveLeadership = {
   description: `Use \`chora-manifest member transfer-leader\`, for example before maintenance of the leader. ${adminOnly}`,
   responses: { 204: { description: 'The member is now the leader.', headers: ['Cache-Control'] } },
   errors: ['not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const inviteMember = {
   id: 'inviteMember',
@@ -200,7 +200,7 @@ export const inviteMember = {
   body: { schema: 'InvitationRequest', required: true, example: { valid_seconds: 600 } },
   responses: { 201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('Invitation') } },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listInvitations = {
   ...looks,
@@ -213,7 +213,7 @@ export const listInvitations = {
     adminOnly,
   responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('Invitations') } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const revokeInvitation = {
   id: 'revokeInvitation',
@@ -226,7 +226,7 @@ export const revokeInvitation = {
   description: `Send the request to the member that issued the invitation, or use \`chora-manifest member revoke\`. ${adminOnly}`,
   responses: { 204: { description: 'The invitation can no longer be used.', headers: ['Cache-Control'] } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const drainMember = {
   id: 'drainMember',
@@ -242,7 +242,7 @@ export const drainMember = {
     `Send the request to this member itself, or use \`chora-manifest member drain\`. ${adminOnly}`,
   responses: { 204: { description: 'The member is drained.', headers: ['Cache-Control'] } },
   errors: ['validation_error', 'not_found', 'outcome_unknown', 'service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const undrainMember = {
   ...drainMember,
@@ -253,7 +253,7 @@ export const undrainMember = {
   description: `Send the request to this member itself, or use \`chora-manifest member drain --undo\`. ${adminOnly}`,
   responses: { 204: { description: 'The member is not drained.', headers: ['Cache-Control'] } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 const notModified = 'Not modified: the response that If-None-Match names is still current.';
 
@@ -269,7 +269,7 @@ export const getDescription = {
     200: { description: 'The document.', headers: ['ETag', 'Cache-Control'], content: json('Description') },
     304: { description: notModified, headers: ['ETag', 'Cache-Control'] },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 const pageHeaders = [
   'ETag',
@@ -295,4 +295,4 @@ export const getDocs = {
     },
     304: { description: notModified, headers: pageHeaders },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

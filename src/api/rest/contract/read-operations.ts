@@ -3,7 +3,7 @@ import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../..
 import { catalogLimit, catalogStatus, searchLimit } from '../../../model/queries/query-schemas.ts';
 import { operations } from '../../operations.ts';
 import { scrapeKeys } from '../../prometheus-targets.ts';
-import { type Endpoint, readResponses } from './endpoint.ts';
+import { type ApiEndpoint, readResponses } from './endpoint.ts';
 
 /** This file declares the endpoints that read the registry. */
 
@@ -12,7 +12,7 @@ const reads = {
   method: 'GET',
   prefixes: ['/v1', ''],
   headers: ['If-None-Match'],
-} as const satisfies Partial<Endpoint>;
+} as const satisfies Partial<ApiEndpoint>;
 
 export const getCatalog = {
   ...reads,
@@ -35,7 +35,7 @@ export const getCatalog = {
     'X-Manifest-Copy-Age-Ms',
   ]),
   errors: ['not_found', 'rate_limit_exceeded'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listInstances = {
   ...reads,
@@ -63,7 +63,7 @@ export const listInstances = {
   ]),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { status: 'serving', tag: ['core'], limit: 100 },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getService = {
   ...reads,
@@ -78,7 +78,7 @@ export const getService = {
   responses: readResponses('One instance or several.', 'OneOrMoreInstances', ['X-Manifest-Copy-Age-Ms']),
   errors: ['not_found', 'service_not_found', 'rate_limit_exceeded'],
   example: { fields: ['interfaces', 'status'] },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getServiceInstances = {
   ...reads,
@@ -92,7 +92,7 @@ export const getServiceInstances = {
   responses: readResponses('The instances.', 'ShownInstances', ['X-Manifest-Copy-Age-Ms']),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { version: '^2.1' },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getInstance = {
   ...reads,
@@ -105,7 +105,7 @@ export const getInstance = {
   query: ['datacenter', 'consistency', 'fields'],
   responses: readResponses('The instance.', 'ShownInstance', ['X-Manifest-Copy-Age-Ms']),
   errors: ['not_found', 'service_not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const watch = {
   id: 'watch',
@@ -158,7 +158,7 @@ export const watch = {
   },
   errors: ['rate_limit_exceeded', 'service_unavailable'],
   example: { service: ['billing'], initial: true },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getHistory = {
   ...reads,
@@ -185,7 +185,7 @@ export const getHistory = {
   responses: readResponses('A page of changes.', 'History'),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { service: ['billing'], grouped: true },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const why = {
   ...reads,
@@ -198,7 +198,7 @@ export const why = {
     'Explains the current or latest outage of a service from the history: when it began, the first evidence, what changed shortly before, and which services were affected. The explanation states only what was recorded. The service need not be registered any more.',
   query: ['at', 'environment', 'consistency'],
   responses: readResponses('The explanation.', 'Explanation'),
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const search = {
   ...reads,
@@ -213,7 +213,7 @@ export const search = {
   limit: searchLimit.default(defaultSearchLimit),
   responses: readResponses('The services, instances and values that contain the text.', 'SearchHits'),
   example: { q: 'billing' },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const findCapabilities = {
   ...reads,
@@ -228,7 +228,7 @@ export const findCapabilities = {
   limit: searchLimit.default(defaultCapabilityLimit),
   responses: readResponses('One instance of each service, best first.', 'ShownInstances'),
   example: { task: 'invoice' },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getDependencyGraph = {
   ...reads,
@@ -242,7 +242,7 @@ export const getDependencyGraph = {
     'Returns the dependencies of all services, missing services, cycles, and the order in which to start them.',
   query: ['consistency'],
   responses: readResponses('The graph.', 'DependencyGraph'),
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getDependencies = {
   ...reads,
@@ -256,7 +256,7 @@ export const getDependencies = {
   responses: readResponses('The dependencies.', 'Dependencies'),
   errors: ['service_not_found'],
   example: { transitive: true },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getDependents = {
   ...getDependencies,
@@ -266,7 +266,7 @@ export const getDependents = {
   summary: 'List the services that depend on a service',
   description: 'Returns the status of each of them.',
   responses: readResponses('The services that depend on it.', 'Dependents'),
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getOverview = {
   ...reads,
@@ -280,7 +280,7 @@ export const getOverview = {
   query: ['consistency', ...longPollParameters],
   responses: readResponses('The overview.', 'Overview'),
   errors: ['rate_limit_exceeded'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getPrometheusTargets = {
   ...reads,
@@ -294,4 +294,4 @@ export const getPrometheusTargets = {
   responses: readResponses('The targets.', 'PrometheusTargets', ['X-Manifest-Copy-Age-Ms']),
   errors: ['not_found'],
   example: { environment: 'production' },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type ShownField, shownFields } from '../../../model/stored/fields.ts';
 
-export type Field = ShownField;
+export type RecordField = ShownField;
 
 export const fieldNames = shownFields;
 

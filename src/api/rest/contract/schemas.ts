@@ -3,7 +3,7 @@ import type { ErrorBody } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
-import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
+import { count, type FieldSchemas, fieldsOf, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
 import { dependencies, errorCode, name } from './registry-schemas/common-fields.ts';
 import { dependencySchemas } from './registry-schemas/dependencies.ts';
@@ -24,7 +24,7 @@ const error = z
     deregistered_at: timestamp.optional().describe('Only with service_gone.'),
     request_id: z.string(),
     retryable: z.boolean().describe('Whether the same request can succeed later. Repeating it is safe.'),
-  } satisfies Fields<ErrorBody> & Readonly<Record<string, z.ZodType>>)
+  } satisfies FieldSchemas<ErrorBody> & Readonly<Record<string, z.ZodType>>)
   .describe('All errors have this form.');
 
 /** Schemas of requests and responses, by their names in the OpenAPI document. */

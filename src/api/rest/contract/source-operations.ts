@@ -3,9 +3,9 @@
 import { maxItemsPerChange } from '../../../model/sources/sources.ts';
 import { sourceName } from '../../../model/validation/source-requests.ts';
 import { operations } from '../../operations.ts';
-import { type Endpoint, json, type OwnParameter, responding } from './endpoint.ts';
+import { type ApiEndpoint, json, type OwnParameter, responding } from './endpoint.ts';
 
-const ofSources = { group: 'Sources', prefixes: ['/v1', ''] } as const satisfies Partial<Endpoint>;
+const ofSources = { group: 'Sources', prefixes: ['/v1', ''] } as const satisfies Partial<ApiEndpoint>;
 
 const name: OwnParameter = {
   in: 'path',
@@ -32,7 +32,7 @@ export const openSource = {
   },
   responses: responding('The source, and your lease if you hold it.', 'OpenedSource'),
   errors: ['not_found', 'rate_limit_exceeded', 'source_conflict'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const changeSource = {
   ...ofSource,
@@ -55,7 +55,7 @@ export const changeSource = {
   },
   responses: responding('The change has taken effect, except for the refused items.', 'SourceChangeResult'),
   errors: ['not_found', 'lease_mismatch'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const deleteSource = {
   ...ofSource,
@@ -67,7 +67,7 @@ export const deleteSource = {
   headers: ['Idempotency-Key'],
   responses: responding('The source is deleted.', 'SourceDeletion'),
   errors: ['not_found', 'source_conflict'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listSources = {
   ...ofSources,
@@ -86,4 +86,4 @@ export const listSources = {
     },
   },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

@@ -2,8 +2,8 @@ import { z } from 'zod';
 import type { OpenSourceResult, SourceChangeResult, SourceRecord } from '../../../model/sources/sources.ts';
 import {
   changeBodyWith,
+  type ItemRefusal,
   openingBody,
-  type SourceRefusal,
   sourceInstance,
   sourceRemoval,
 } from '../../../model/validation/source-requests.ts';
@@ -41,7 +41,7 @@ const source = fieldsOf<SourceRecord>()({
   remove_after: count.describe('Age in seconds at which the source and its instances are removed.'),
 });
 
-const refusal = fieldsOf<SourceRefusal>()({
+const refusal = fieldsOf<ItemRefusal>()({
   name: z.string().describe('Name of the service.'),
   id: z.string().describe('Id of the instance.'),
   error: z.string().describe('The error code, such as validation_error or forbidden.'),

@@ -1,7 +1,7 @@
 import { operations } from '../../operations.ts';
-import { type Endpoint, json } from './endpoint.ts';
+import { type ApiEndpoint, json } from './endpoint.ts';
 
-const ofTokens = { group: 'Tokens', method: 'GET', prefixes: ['/v1'] } as const satisfies Partial<Endpoint>;
+const ofTokens = { group: 'Tokens', method: 'GET', prefixes: ['/v1'] } as const satisfies Partial<ApiEndpoint>;
 
 const adminOnly = 'Requires the right admin.';
 
@@ -14,7 +14,7 @@ export const whoAmI = {
   description: 'Returns the identity and the rights that the token of the request has.',
   responses: { 200: { description: 'The caller.', headers: ['Cache-Control'], content: json('Identity') } },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const createToken = {
   ...ofTokens,
@@ -27,7 +27,7 @@ export const createToken = {
   body: { schema: 'TokenRequest', required: true, example: { name: 'billing', write: ['billing-*'] } },
   responses: { 201: { description: 'The token.', headers: ['Cache-Control'], content: json('CreatedToken') } },
   errors: ['invalid_parameter', 'not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listTokens = {
   ...ofTokens,
@@ -38,7 +38,7 @@ export const listTokens = {
   description: `Returns the rights and the last use of each token, but not its secret. ${adminOnly}`,
   responses: { 200: { description: 'The tokens.', headers: ['Cache-Control'], content: json('Tokens') } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const updateToken = {
   ...ofTokens,
@@ -51,7 +51,7 @@ export const updateToken = {
   body: { schema: 'TokenUpdate', required: true, example: { add_write: ['invoices'] } },
   responses: { 200: { description: 'The token.', headers: ['Cache-Control'], content: json('Token') } },
   errors: ['not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const deleteToken = {
   ...ofTokens,
@@ -63,7 +63,7 @@ export const deleteToken = {
   description: `Also ends the watches and streams that use the token. Instances that it registered stay listed while another token renews their leases. ${adminOnly}`,
   responses: { 204: { description: 'The token is deleted.', headers: ['Cache-Control'] } },
   errors: ['not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getTokenHistory = {
   ...ofTokens,
@@ -74,7 +74,7 @@ export const getTokenHistory = {
   description: `Returns the latest 1,000 creations, updates and deletions of tokens, and who made them. ${adminOnly}`,
   responses: { 200: { description: 'The changes.', headers: ['Cache-Control'], content: json('TokenHistory') } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getAudit = {
   ...ofTokens,
@@ -86,7 +86,7 @@ export const getAudit = {
   query: ['since', 'before', 'limit'],
   responses: { 200: { description: 'A page of the audit.', headers: ['Cache-Control'], content: json('Audit') } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const inviteNodes = {
   ...ofTokens,
@@ -101,7 +101,7 @@ export const inviteNodes = {
     201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('CreatedNodeInvitation') },
   },
   errors: ['invalid_parameter', 'not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const listNodeInvitations = {
   ...ofTokens,
@@ -112,7 +112,7 @@ export const listNodeInvitations = {
   description: `Returns the invitations that hosts can still use, without their secrets. ${adminOnly}`,
   responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('NodeInvitations') } },
   errors: ['not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const revokeNodeInvitation = {
   ...ofTokens,
@@ -124,7 +124,7 @@ export const revokeNodeInvitation = {
   description: `The hosts that have used the invitation keep their tokens. ${adminOnly}`,
   responses: { 204: { description: 'The invitation is revoked.', headers: ['Cache-Control'] } },
   errors: ['not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const getNodeInvitationCa = {
   ...ofTokens,
@@ -136,7 +136,7 @@ export const getNodeInvitationCa = {
     'A host compares the SHA-256 hash of this text with the pin in its invitation, before it sends the secret.',
   responses: { 200: { description: 'The CA.', headers: ['Cache-Control'], content: json('NodeInvitationCa') } },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const enrolNode = {
   ...ofTokens,
@@ -154,7 +154,7 @@ export const enrolNode = {
   },
   responses: { 200: { description: 'The host is enrolled.', headers: ['Cache-Control'], content: json('Enrolment') } },
   errors: ['unauthorized', 'forbidden', 'service_unavailable', 'not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const removeNode = {
   ...ofTokens,
@@ -166,4 +166,4 @@ export const removeNode = {
   description: `Removes a node whose agent is silent or has left, with its instances and its tokens. ${adminOnly}`,
   responses: { 200: { description: 'The node is removed.', headers: ['Cache-Control'], content: json('RemovedNode') } },
   errors: ['validation_error', 'not_found', 'outcome_unknown'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

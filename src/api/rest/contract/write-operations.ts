@@ -1,5 +1,5 @@
 import { operations } from '../../operations.ts';
-import { type Endpoint, json, type SuccessfulResponse } from './endpoint.ts';
+import { type ApiEndpoint, json, type SuccessfulResponse } from './endpoint.ts';
 
 /** This file declares the endpoints that change the registry. */
 
@@ -55,7 +55,7 @@ export const registerInstance = {
     'dependency_not_found',
     'rate_limit_exceeded',
   ],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const updateInstance = {
   id: 'updateInstance',
@@ -86,7 +86,7 @@ export const updateInstance = {
     'dependency_not_found',
     'rate_limit_exceeded',
   ],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const setMaintenance = {
   id: 'setMaintenance',
@@ -107,7 +107,7 @@ export const setMaintenance = {
     },
   },
   errors: ['service_not_found', 'too_few_instances'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const setNodeMaintenance = {
   id: 'setNodeMaintenance',
@@ -125,7 +125,7 @@ export const setNodeMaintenance = {
     200: { description: 'The instances of the node.', content: json('NodeMaintenanceResult') },
   },
   errors: ['service_not_found', 'too_few_instances'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const expectInstances = {
   id: 'expectInstances',
@@ -141,7 +141,7 @@ export const expectInstances = {
   body: { schema: 'Expectation', required: true, example: { count: 2 } },
   responses: { 200: { description: 'The number is set.', content: json('ExpectationResult') } },
   errors: ['service_not_found'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const reportCalls = {
   id: 'reportCalls',
@@ -162,7 +162,7 @@ export const reportCalls = {
     },
   },
   responses: { 204: { description: 'The member has received the report.' } },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const resign = {
   id: 'resign',
@@ -182,7 +182,7 @@ export const resign = {
       content: json('ResignationResult'),
     },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const heartbeatInstance = {
   id: 'heartbeatInstance',
@@ -200,7 +200,7 @@ export const heartbeatInstance = {
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
   responses: acknowledged('The lease is renewed.', 'HeartbeatResult'),
   errors: ['service_not_found', 'lease_mismatch', 'source_conflict', 'service_gone'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const heartbeat = {
   ...heartbeatInstance,
@@ -209,7 +209,7 @@ export const heartbeat = {
   summary: 'Send a heartbeat (instance in the body)',
   query: [],
   body: { schema: 'HeartbeatTarget', required: true, example: { name: 'billing', id: 'billing-1' } },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const heartbeats = {
   id: 'heartbeats',
@@ -230,7 +230,7 @@ export const heartbeats = {
   responses: {
     200: { description: 'The number of renewed leases, and the failures.', content: json('HeartbeatsResult') },
   },
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;
 
 export const deregisterInstance = {
   id: 'deregisterInstance',
@@ -247,4 +247,4 @@ export const deregisterInstance = {
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
   responses: acknowledged('The instance is no longer registered.', 'DeregistrationResult'),
   errors: ['service_not_found', 'lease_mismatch', 'source_conflict'],
-} as const satisfies Endpoint;
+} as const satisfies ApiEndpoint;

@@ -6,8 +6,8 @@ import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
 import { pastLinksOfRoot } from '../../../config/root-links.ts';
 import { bodyOf, ConsulApi } from '../../../sync/consul/consul-api.ts';
-import { type Check, checksOf, needsCredentials } from '../../cluster/checks.ts';
-import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
+import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
+import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';
 import { metaChecks } from '../../cluster/meta-checks.ts';
 import { nameChecks } from '../../cluster/name-checks.ts';
 import { addConnectionOptions, type ConnectionFlags, caOf } from '../../options/connection-options.ts';
@@ -22,7 +22,7 @@ interface DoctorFlags extends ConnectionFlags {
 
 const colours = { ok: 'green', warning: 'yellow', problem: 'red' } as const;
 
-const columns: readonly Column<Check>[] = [
+const columns: readonly Column<DoctorCheck>[] = [
   { title: 'CHECK', value: ({ check }) => check },
   { title: 'RESULT', value: ({ result }) => result, colour: ({ result }) => colours[result] },
   { title: 'DETAILS', value: ({ details }) => details },
@@ -57,7 +57,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   if (flags.bundle !== undefined && given.every(({ status }) => status === null))
     await writeBundle(flags.bundle, [], given);
   const all = await survey(given, flags, timeoutMs);
-  const apiAt = ({ address, options }: View): ConsulApi =>
+  const apiAt = ({ address, options }: StatusView): ConsulApi =>
     new ConsulApi([address], { ...options, ca: caOf(flags) }, 'use a token that may read');
   const [first] = all.verified;
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
@@ -75,7 +75,11 @@ async function isAgent(api: ConsulApi): Promise<boolean> {
   return bodyOf(await api.attempt({ method: 'GET', path: '/v1/agent/self' }), self)?.Config.Server === false;
 }
 
-async function writeBundle(file: string, findings: readonly Check[], views: readonly View[]): Promise<void> {
+async function writeBundle(
+  file: string,
+  findings: readonly DoctorCheck[],
+  views: readonly StatusView[],
+): Promise<void> {
   const members = await Promise.all(views.map(responsesOf));
   const bundle = { created_at: new Date().toISOString(), version, findings, members };
   const text = `${toJson(bundle, 2)}\n`;
@@ -102,7 +106,7 @@ async function replaceBundle(file: string, text: string): Promise<void> {
   await writeFile(file, text);
 }
 
-async function responsesOf(view: View) {
+async function responsesOf(view: StatusView) {
   const { address, member, options } = view;
   if (view.status === null) return { address, error: view.error.message };
   const orError = (response: Promise<unknown>) => response.catch(({ message }: Error) => ({ error: message }));

@@ -21,8 +21,8 @@ import {
   maxWaitMs,
   renderRemoval,
   renderTolerance,
+  type StatusView,
   survey,
-  type View,
   viewOf,
   viewsOf,
 } from '../../cluster/member-views.ts';
@@ -231,7 +231,7 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
  * Returns the most reliable status among the responses.
  * @throws CommandError if only removed members responded, because their list of members is out of date
  */
-function clusterIn(views: readonly View[], url: string): ClusterStatus {
+function clusterIn(views: readonly StatusView[], url: string): ClusterStatus {
   const status = bestOf(views, url);
   if (!isFromRemovedMember(status)) return status;
   throw new CommandError(
@@ -271,7 +271,7 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
  * Polls the status until a failure is tolerated, for at most `maxWaitMs`. Just after a change of leader, a member
  * briefly reports that no failure is tolerated.
  */
-async function settledStatus({ address, member, options }: View): Promise<View['status']> {
+async function settledStatus({ address, member, options }: StatusView): Promise<StatusView['status']> {
   const untilMs = performance.now() + maxWaitMs;
   for (; ; await delay(100)) {
     const { status } = await viewOf(address, member, options);
@@ -285,7 +285,7 @@ async function settledStatus({ address, member, options }: View): Promise<View['
  */
 async function addressOfOther(
   leaving: string,
-  views: readonly View[],
+  views: readonly StatusView[],
   flags: OperatorFlags,
 ): Promise<string | undefined> {
   const [own, ...more] = views.flatMap(({ status }) => status ?? []);
@@ -298,7 +298,7 @@ async function addressOfOther(
  * Whether another voter has left since `views` were read. If so, the failure tolerance that was computed before this
  * removal is too optimistic.
  */
-async function hasLostOtherVoter(removed: string, views: readonly View[]): Promise<boolean> {
+async function hasLostOtherVoter(removed: string, views: readonly StatusView[]): Promise<boolean> {
   const asking = views.map(async ({ address, member, options, status: before }) => {
     if (!before?.leader || before.node === removed) return false;
     const { status: after } = await viewOf(address, member, options);
@@ -329,7 +329,7 @@ function refuseRemovalOfIntactVoter(remove: string, status: ClusterStatus): void
  * Describes how many voters would remain after a removal, and how many failures the cluster would then tolerate.
  * @throws CommandError, RegistryError if the removal would be refused
  */
-async function effectOfRemoval(remove: string, views: readonly View[], flags: OperatorFlags): Promise<string> {
+async function effectOfRemoval(remove: string, views: readonly StatusView[], flags: OperatorFlags): Promise<string> {
   const { members, failures_tolerated } = clusterIn(views, flags.url);
   const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
   const voters = idsOf(true);

@@ -8,14 +8,14 @@ import type { ServiceNote } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
-import { currentServices, noServices, type Services } from '../../cluster/current-services.ts';
+import { currentServices, noServices, type ServicesStatus } from '../../cluster/current-services.ts';
 import {
   bestOf,
   differenceOf,
   isFromRemovedMember,
   renderTolerance,
+  type StatusView,
   survey,
-  type View,
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
@@ -95,7 +95,7 @@ const sourceColumns: readonly Column<SourceRecord>[] = [
 /** Formats the cluster, the services, the peer regions and the sources. Services in trouble come first. */
 function renderStatus(
   status: ClusterStatus,
-  { overview, sources, ageMs }: Services,
+  { overview, sources, ageMs }: ServicesStatus,
   colour: boolean,
   environment: string | undefined,
 ): string {
@@ -169,7 +169,7 @@ function renderSources(sources: readonly SourceRecord[], colour: boolean): strin
 }
 
 /** Returns the fields that JSON and YAML have besides the status of the cluster. They hold what the text shows. */
-function dataOf({ overview, sources, ageMs }: Services, environment: string | undefined): object {
+function dataOf({ overview, sources, ageMs }: ServicesStatus, environment: string | undefined): object {
   if (!overview) return { overview, overview_age_ms: null, sources };
   const notes = (['vanished_services', 'minimum_notes', 'drained_instances', 'service_notes'] as const).map((field) => {
     const all = overview[field] ?? [];
@@ -229,7 +229,7 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
  * Returns the error for a member without a leader. It says so if the other members have a leader. An isolated member
  * reports the others as missing, and an operator could otherwise restart or restore a cluster that works.
  */
-function noLeader(shown: ClusterStatus, members: readonly View[]): CommandError {
+function noLeader(shown: ClusterStatus, members: readonly StatusView[]): CommandError {
   const { node, cluster_identity: identity } = shown;
   const message = `${printable(node)} has no leader`;
   for (const { address, status } of members) {

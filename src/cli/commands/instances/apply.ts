@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/index.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import type { Difference } from '../../apply/changed-fields.ts';
+import type { FileDifference } from '../../apply/changed-fields.ts';
 import { readInputFiles } from '../../apply/input-files.ts';
 import { entriesIn } from '../../apply/services-file.ts';
-import { nativeSteps, type Outcome, type Step } from '../../apply/steps.ts';
+import { nativeSteps, type Step, type StepOutcome } from '../../apply/steps.ts';
 import { consulApiOfMembers } from '../../consul/connect.ts';
 import { filesOfConsul, servicesInConsulFiles } from '../../consul/service-files.ts';
 import { consulSteps } from '../../consul/service-steps.ts';
@@ -101,7 +101,7 @@ async function atFirstMember<T>(
 }
 
 async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo): Promise<void> {
-  const outcomes: (Outcome & Pick<Step, 'name' | 'id'>)[] = [];
+  const outcomes: (StepOutcome & Pick<Step, 'name' | 'id'>)[] = [];
   const errors: CommandError[] = [];
   let isUncertain = false;
   try {
@@ -109,7 +109,7 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
       const { name, id } = step;
       const key = printable(`${name}/${id}`);
       if (step.warning) io.writeError(`warning: ${key}: ${step.warning}\n`);
-      let outcome: Outcome;
+      let outcome: StepOutcome;
       try {
         outcome = flags.dryRun ? step.predict() : await step.write();
       } catch (error) {
@@ -140,7 +140,7 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
   );
 }
 
-function lineOf({ field, from, to }: Difference): string {
+function lineOf({ field, from, to }: FileDifference): string {
   const [before, after] = [from, to].map((value) => JSON.stringify(value) ?? '(none)');
   return `  ${printable(`${field}: ${before} -> ${after}`)}\n`;
 }

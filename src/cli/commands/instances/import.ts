@@ -4,7 +4,7 @@ import { type HealthEntry, healthEntries } from '../../../consul/imported.ts';
 import { serversService } from '../../../consul/members-alias.ts';
 import { bodyOf, type ConsulApi, exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
-import { type Copy, copyInstance, notCopied } from '../../consul/copy-instance.ts';
+import { copyInstance, type ImportOutcome, notCopied } from '../../consul/copy-instance.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { followedAmong } from '../../consul/followed.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
@@ -56,7 +56,7 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
     const hint = 'set --url to the REST address of a member, and not to that of Consul';
     throw new CommandError(`${flags.url} does not respond as a member does`, exitCodes.usage, hint);
   }
-  const copies: Copy[] = [];
+  const copies: ImportOutcome[] = [];
   let exitCode: ExitCode = exitCodes.failure;
   const noteForbidden = () => {
     exitCode = exitCodes.unauthorized;
@@ -109,7 +109,7 @@ async function entriesOf(consul: ConsulApi, url: string): Promise<HealthEntry[]>
   return entries;
 }
 
-const columns = ({ dryRun }: ImportFlags): readonly Column<Copy>[] => [
+const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
   { title: 'SERVICE', value: ({ service }) => service },
   { title: 'ID', value: ({ id }) => id },
   { title: 'NODE', value: ({ node }) => node },
@@ -118,7 +118,7 @@ const columns = ({ dryRun }: ImportFlags): readonly Column<Copy>[] => [
   { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
 ];
 
-function* warningsAbout(copies: readonly Copy[], { validFor, dryRun }: ImportFlags): Generator<string> {
+function* warningsAbout(copies: readonly ImportOutcome[], { validFor, dryRun }: ImportFlags): Generator<string> {
   if (copies.length === 0)
     yield 'Consul shows no services. It hides the services that CONSUL_HTTP_TOKEN must not read.';
   for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);

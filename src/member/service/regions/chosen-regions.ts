@@ -11,7 +11,7 @@ import type { InstanceFilter, InstanceKey, ReadResponse } from '../../../model/s
 import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
 import { Page, type Selection } from '../../../registry/catalog/page.ts';
 import type { RegistryState } from '../../../registry/registry-state.ts';
-import { mergingPages, mergingService, type Search, selectingNearest } from './merged-searches.ts';
+import { mergingPages, mergingService, type RegionSearch, selectingNearest } from './merged-searches.ts';
 import { namedRegionOf } from './region-filters.ts';
 
 /**
@@ -20,7 +20,7 @@ import { namedRegionOf } from './region-filters.ts';
  */
 export class ChosenRegions {
   readonly #filter: InstanceFilter;
-  readonly #searches: Search[] = [];
+  readonly #searches: RegionSearch[] = [];
   /** The age of each chosen copy in seconds, as of the state that is searched. */
   readonly #ages = new Map<string, number>();
 

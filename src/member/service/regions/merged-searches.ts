@@ -14,14 +14,14 @@ import type { Page, Selection } from '../../../registry/catalog/page.ts';
 import { RowFilter } from '../../../registry/catalog/row-filter.ts';
 
 /** The catalog of one region, with the filter for its instances. */
-export interface Search {
+export interface RegionSearch {
   readonly catalog: ReadonlyCatalog;
   readonly filter: InstanceFilter;
 }
 
 /** Finds the matching instances of one service in all regions, or in the nearest one, in the order of a lookup. */
 export function* mergingService(
-  searches: readonly Search[],
+  searches: readonly RegionSearch[],
   name: string,
   onlyNearest: boolean,
 ): Sliced<readonly Instance[]> {
@@ -40,7 +40,7 @@ export function* mergingService(
 }
 
 /** Tests a few local instances, because one usable instance saves the search of all copies. */
-function isKnownToStayLocal({ catalog, filter }: Search, name: string): boolean {
+function isKnownToStayLocal({ catalog, filter }: RegionSearch, name: string): boolean {
   const test = new RowFilter(filter);
   let left = 16;
   for (const row of catalog.service(name)?.headers() ?? []) {
@@ -52,7 +52,7 @@ function isKnownToStayLocal({ catalog, filter }: Search, name: string): boolean 
 
 /** Finds a page of the matching instances of all regions. A name and an id occur in only one region, so cursors work. */
 export function* mergingPages(
-  searches: readonly Search[],
+  searches: readonly RegionSearch[],
   limit: number,
   offset: number,
   after?: InstanceKey,
@@ -71,7 +71,7 @@ export function* mergingPages(
 }
 
 /** Fills the page with the matching instances of each service's nearest region. The total needs a scan of all of them. */
-export function* selectingNearest(searches: readonly Search[], page: Page): Sliced<Selection> {
+export function* selectingNearest(searches: readonly RegionSearch[], page: Page): Sliced<Selection> {
   const lists = searches.flatMap(({ catalog, filter }) =>
     (filter.services === undefined ? catalog.names : [...new Set(filter.services)])
       .filter((name) => name.startsWith(filter.name ?? ''))
@@ -106,7 +106,7 @@ function* together<T>(works: readonly Sliced<T>[]): Sliced<T[]> {
  * Omits the region if it is the only condition on instances. The catalog then takes whole services without testing their
  * instances, and knows the total without a scan. Any other search needs the region, because `matches` hides copies.
  */
-function filterOf({ filter }: Search): InstanceFilter {
+function filterOf({ filter }: RegionSearch): InstanceFilter {
   const { datacenter: _, name, services, ...conditions } = filter;
   return Object.values(conditions).every((each) => each === undefined) ? { name, services } : filter;
 }

@@ -3,7 +3,7 @@
 import type { CallReportStore } from '../../../history/call-report-store.ts';
 import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
 import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
-import type { Caller, InstanceCalls } from '../../../model/causes/call-reports.ts';
+import type { CallingService, InstanceCalls } from '../../../model/causes/call-reports.ts';
 import { environments as allEnvironments } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { unpackRegistration } from '../../../model/instance-header.ts';
@@ -38,7 +38,7 @@ function copyOf(address = ''): string {
   return Buffer.from(address.slice(0, 64)).toString();
 }
 
-function checkCaller({ catalog }: State, caller: Caller, { environments, onNode }: ServedOptions): void {
+function checkCaller({ catalog }: State, caller: CallingService, { environments, onNode }: ServedOptions): void {
   if (environments && !environments.includes(caller.environment ?? '')) {
     const message = `This token may report only for callers in ${environments.join(' or ')}. Set the environment of the caller, or use another token.`;
     throw new RegistryError('forbidden', message, { field: 'caller.environment' });
@@ -52,7 +52,11 @@ function checkCaller({ catalog }: State, caller: Caller, { environments, onNode 
 }
 
 /** Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. */
-function reachedInstance(state: State, { environment }: Caller, { name, id }: InstanceCalls): InstanceKey | undefined {
+function reachedInstance(
+  state: State,
+  { environment }: CallingService,
+  { name, id }: InstanceCalls,
+): InstanceKey | undefined {
   const service = state.catalog.service(name);
   const listed = service?.headerOf(id)?.registration;
   const tombstone = listed ? undefined : state.tombstone(name, id);

@@ -7,11 +7,11 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { clockTime, exactTime } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import './audit.css';
 
 /** The page does not poll, because each read of the audit is itself an admin operation that the audit records. */
-const Audit: Page = ({ query: { before } }) => {
+const Audit: PageComponent = ({ query: { before } }) => {
   const [shown, show] = useState<{ readonly page?: AuditPage; readonly error?: string } | null>(null);
   const [turn, setTurn] = useState(0);
   useEffect(() => {

@@ -2,7 +2,7 @@ import { useSignal } from '@preact/signals';
 import type { FigureHistory, LoadFigure } from '../../../model/figures.ts';
 import { clockTime } from '../../parts/time.tsx';
 import { short, size } from './cluster-units.ts';
-import { type Line, LineChart } from './line-chart.tsx';
+import { type ChartLine, LineChart } from './line-chart.tsx';
 
 interface Charted {
   readonly figure: LoadFigure;
@@ -34,7 +34,7 @@ export function Charts({ history, member }: ChartsProps) {
   return (
     <div class="charts">
       {charted.map(({ figure, title, show }) => {
-        const lines: readonly Line[] =
+        const lines: readonly ChartLine[] =
           figure === 'heartbeats_per_second' || figure === 'writes_per_second'
             ? [history[figure]]
             : ids.map((id) => history.members[id]?.[figure] ?? []);

@@ -16,22 +16,22 @@ import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
-import { NamesOf } from '../../parts/short-name.tsx';
+import { MemberNames } from '../../parts/short-name.tsx';
 import { duration, Since, secondsSince } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
 import { OtherMembers } from './other-members.tsx';
-import { Sources } from './sources.tsx';
+import { SourceLists } from './sources.tsx';
 import './cluster.css';
 
 /** The headline highlights an election that happened within this time. */
 const recentSeconds = 600;
 
-const Cluster: Page = ({ query }) => {
+const Cluster: PageComponent = ({ query }) => {
   const { value: status } = useView('status', []);
   const { value: figures } = useView('figures', [], 1_000);
   // The load figures are read only while this page is open. If the connection is lost, show the page without them,
@@ -45,7 +45,7 @@ const Cluster: Page = ({ query }) => {
       <div class="members">
         <Members members={status.members} />
       </div>
-      <Sources datacenter={status.datacenter} />
+      <SourceLists datacenter={status.datacenter} />
       {figures && (
         <section class="load">
           <div class="heading">
@@ -163,7 +163,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
     if (silent.length > 0) {
       return (
         <span class="warn">
-          <NamesOf members={silent} /> {silent.length === 1 ? 'does' : 'do'} not respond.
+          <MemberNames members={silent} /> {silent.length === 1 ? 'does' : 'do'} not respond.
         </span>
       );
     }

@@ -3,11 +3,11 @@ import { isLost } from '../../live/freshness.ts';
 import { isDark } from '../../parts/frame/theme.ts';
 
 /** A line has one value for each sample. It has a gap where the value is `null`. */
-export type Line = readonly (number | null)[];
+export type ChartLine = readonly (number | null)[];
 
 interface LineChartProps {
   /** The chart highlights the last line. */
-  readonly lines: readonly Line[];
+  readonly lines: readonly ChartLine[];
   /** The chart marks the sample with this index. */
   readonly pointed: number | null;
   readonly onPoint: (position: number | null) => void;
@@ -45,7 +45,7 @@ export function LineChart({ lines, pointed, onPoint }: LineChartProps) {
 }
 
 /** @param steps the number of intervals between the first and the last sample */
-function draw(canvas: HTMLCanvasElement, lines: readonly Line[], width: number, steps: number): void {
+function draw(canvas: HTMLCanvasElement, lines: readonly ChartLine[], width: number, steps: number): void {
   const context = canvas.getContext('2d');
   if (!context || !canvas.parentElement) return;
   // Setting the size also clears the canvas.

@@ -8,7 +8,7 @@ const regionWords = { title: 'Peer regions', name: 'Region', detail: 'Distance',
 const sourceWords = { title: 'Sources', name: 'Source', detail: 'Kind', holder: 'Holder', age: 'In sync' };
 
 /** Lists the peer regions and the other sources. An empty list is not shown. */
-export function Sources({ datacenter }: { readonly datacenter: string | undefined }) {
+export function SourceLists({ datacenter }: { readonly datacenter: string | undefined }) {
   const sources = useSources();
   return (
     <>

@@ -8,10 +8,10 @@ import { ServiceLink } from '../../graph/service-link.tsx';
 import {
   absentByVerdict,
   drawingOf,
+  type GraphService,
   mostNeeded,
-  type Outage,
+  type OutageImpact,
   outageOf,
-  type ShownService,
   servicesOf,
 } from '../../graph/shown-graph.ts';
 import { useLayout } from '../../graph/use-layout.ts';
@@ -27,7 +27,7 @@ import { hasOutages, Outages } from '../../parts/outages.tsx';
 import { classOfName } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, route } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import './graph.css';
 
 /**
@@ -50,7 +50,7 @@ const shownCycles = 5;
 /** A sentence lists about this many names, and counts the rest. */
 const maxNames = 8;
 
-const GraphPage: Page = ({ subject, query }) => {
+const GraphPage: PageComponent = ({ subject, query }) => {
   const graph = useShownGraph();
   const { value: overview } = useView('overview', []);
   if (!graph) return <Loading />;
@@ -150,12 +150,12 @@ function DiagramPlace({ drawing: { columns } }: { readonly drawing: Drawing }) {
   );
 }
 
-function isRelated(name: string, { name: selected, affected, needed }: Outage): boolean {
+function isRelated(name: string, { name: selected, affected, needed }: OutageImpact): boolean {
   return name === selected || affected.has(name) || needed.has(name);
 }
 
 interface HeadlineProps extends Pick<GraphProps, 'graph' | 'problems'> {
-  readonly shown: ReadonlyMap<string, ShownService>;
+  readonly shown: ReadonlyMap<string, GraphService>;
 }
 
 function Headline({ graph: { services, startup_order, cycles }, problems, shown }: HeadlineProps) {
@@ -291,7 +291,7 @@ function Unknown({ name, services }: { readonly name: string; readonly services:
 }
 
 interface OutageTextProps {
-  readonly outage: Outage;
+  readonly outage: OutageImpact;
   readonly isMissing: boolean;
   readonly problem: Problem | undefined;
 }
@@ -397,8 +397,8 @@ function Tools({ names, subject, selected, shows }: ToolsProps) {
 
 interface StepsProps {
   readonly graph: DependencyGraph;
-  readonly services: ReadonlyMap<string, ShownService>;
-  readonly outage: Outage | null;
+  readonly services: ReadonlyMap<string, GraphService>;
+  readonly outage: OutageImpact | null;
   readonly isShown: (name: string) => boolean;
   readonly query: Readonly<Record<string, string>>;
 }

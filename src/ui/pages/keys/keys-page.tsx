@@ -8,13 +8,13 @@ import { callerText, useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import { Folder } from './folder.tsx';
 import { KeyDetails } from './key-details.tsx';
 import { NewKey } from './new-key.tsx';
 import './keys.css';
 
-const Keys: Page = ({ query }) => {
+const Keys: PageComponent = ({ query }) => {
   const { key, folder: typed = '' } = query;
   const folder = typed === '' || typed.endsWith('/') ? typed : `${typed}/`;
   const identity = useIdentity();

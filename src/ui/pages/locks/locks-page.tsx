@@ -7,8 +7,8 @@ import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Since } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
-import { linkTo, type Route } from '../../route.ts';
-import type { Page } from '../page.ts';
+import { linkTo, type PageRoute } from '../../route.ts';
+import type { PageComponent } from '../page.ts';
 import { lockText, RevokeDialog } from './revoke-dialog.tsx';
 import { Sessions } from './sessions.tsx';
 import './locks.css';
@@ -19,7 +19,7 @@ const locksEveryMs = 1_000;
 /** A row names this many of the waiting clients. */
 const shownWaiting = 3;
 
-const Locks: Page = ({ query }) => {
+const Locks: PageComponent = ({ query }) => {
   const { name, environment, cursor } = query;
   const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
   const identity = useIdentity();
@@ -53,7 +53,7 @@ const Locks: Page = ({ query }) => {
 
 export default Locks;
 
-function Headline({ page: { total }, query }: { readonly page: LocksPage; readonly query: Route['query'] }) {
+function Headline({ page: { total }, query }: { readonly page: LocksPage; readonly query: PageRoute['query'] }) {
   const subject = total === 0 ? 'No lock' : counted(total, 'lock');
   const filters = `${query.name ? ` named ${query.name}` : ''}${query.environment ? ` in ${query.environment}` : ''}`;
   return (

@@ -9,7 +9,7 @@ import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
 import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import { NodeDrain } from './node-drain.tsx';
 import { NodeChecks, NodeServices } from './node-sections.tsx';
 import { shownNodes } from './node-words.ts';
@@ -18,7 +18,7 @@ import './nodes.css';
 const maxInstances = 1_000;
 const shownChanges = 10;
 
-const NodePage: Page = ({ subject }) => <Node key={subject} name={subject ?? ''} />;
+const NodePage: PageComponent = ({ subject }) => <Node key={subject} name={subject ?? ''} />;
 export default NodePage;
 
 /** The page of one machine, with its services, its checks and its changes. */

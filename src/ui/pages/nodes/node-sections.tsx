@@ -11,10 +11,10 @@ import { shareText, shownCalls, shownVerdict, verdictOfService } from '../../par
 import { Since } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import { serviceNamesOf } from './node-effects.ts';
-import type { ShownNode } from './node-words.ts';
+import type { NodeWithVerdict } from './node-words.ts';
 
 export interface NodeProps {
-  readonly node: ShownNode;
+  readonly node: NodeWithVerdict;
   /** The instances of the node's services. */
   readonly instances: readonly InstanceRecord[];
 }
@@ -57,7 +57,7 @@ export function NodeServices({ node, instances }: NodeProps) {
 }
 
 interface ServiceRowProps {
-  readonly node: ShownNode;
+  readonly node: NodeWithVerdict;
   readonly instance: InstanceRecord;
   readonly summary: ServiceSummary | undefined;
 }

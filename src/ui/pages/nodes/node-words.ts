@@ -6,7 +6,7 @@ import type { Overview } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import type { ShownVerdict } from '../../parts/shown-verdict.ts';
 
-export interface ShownNode extends NodeRecord, ShownVerdict {
+export interface NodeWithVerdict extends NodeRecord, ShownVerdict {
   /** The instance that stands for the node. */
   readonly record: InstanceRecord;
   readonly problems: readonly NodeProblem[];
@@ -16,7 +16,7 @@ export interface ShownNode extends NodeRecord, ShownVerdict {
 export function shownNodes(
   records: readonly InstanceRecord[],
   { node_problems = [] }: Pick<Overview, 'node_problems'>,
-): ShownNode[] {
+): NodeWithVerdict[] {
   return records.flatMap((record) => {
     const node = nodeOfRecord(record);
     if (!node) return [];

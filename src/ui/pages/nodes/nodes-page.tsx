@@ -9,17 +9,17 @@ import { Icon } from '../../parts/icon.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
-import { type ShownNode, shownNodes } from './node-words.ts';
+import type { PageComponent } from '../page.ts';
+import { type NodeWithVerdict, shownNodes } from './node-words.ts';
 import './nodes.css';
 
 /** The page shows so many nodes, and as many unhealthy nodes before them. The search finds the others. */
 const maxShown = 200;
 
-const ranks: Readonly<Record<ShownNode['colour'], number>> = { bad: 0, warn: 1, soft: 2, '': 3 };
+const ranks: Readonly<Record<NodeWithVerdict['colour'], number>> = { bad: 0, warn: 1, soft: 2, '': 3 };
 
 /** Lists the nodes, the worst first. */
-const NodesPage: Page = () => {
+const NodesPage: PageComponent = () => {
   const agents = { ...allNodes, limit: maxShown };
   const { value: overview } = useView('overview', []);
   const { value: all, error } = useView('list', [agents]);
@@ -83,7 +83,7 @@ const NodesPage: Page = () => {
 };
 export default NodesPage;
 
-function Row({ node }: { readonly node: ShownNode }) {
+function Row({ node }: { readonly node: NodeWithVerdict }) {
   const { name, address, version, record, problems, icon, text, colour } = node;
   const check = worstCheck(record);
   const cause =

@@ -2,10 +2,10 @@ import type { ComponentChildren } from 'preact';
 import type { Problem } from '../../../model/overview.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { linkTo } from '../../route.ts';
-import { type Rows, rowFactsOf } from './row-facts.ts';
+import { type RowNames, rowFactsOf } from './row-facts.ts';
 
 /** Lists the current facts about a service that needs attention. */
-export function ProblemFacts({ problem, rows }: { readonly problem: Problem; readonly rows: Rows }) {
+export function ProblemFacts({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
   const { own, elsewhere } = rowFactsOf(problem, rows);
   return (
     <>

@@ -17,13 +17,13 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { NodeAttention } from '../../parts/node-attention.tsx';
 import { NeedAttention } from '../../parts/outages.tsx';
-import { classOfName, NamesOf } from '../../parts/short-name.tsx';
+import { classOfName, MemberNames } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import { Empty } from './overview-empty.tsx';
 import { Notes } from './overview-notes.tsx';
-import { Problems } from './overview-problems.tsx';
+import { ProblemList } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
 import { Trouble } from './overview-trouble.tsx';
 import './overview.css';
@@ -31,7 +31,7 @@ import './overview.css';
 /** The page lists this many recent changes, which is about what fits on one screen. */
 const changesShown = 24;
 
-const Overview: Page = () => {
+const Overview: PageComponent = () => {
   const { value: status } = useView('status', []);
   const { value: overview } = useView('overview', []);
   const isLarge = (overview?.services ?? 0) > maxServicesInStrip;
@@ -53,7 +53,7 @@ const Overview: Page = () => {
       <Strip overview={overview} services={catalog.services} />
       <div class="overview">
         <div class="findings">
-          <Problems status={status} overview={overview} />
+          <ProblemList status={status} overview={overview} />
           <Notes overview={overview} />
         </div>
         <div class="changes">
@@ -168,7 +168,7 @@ function ClusterState({ status }: { readonly status: ClusterStatus }) {
     <span class="soft">
       {missing.length > 0 ? (
         <a class="warn" href={linkTo('cluster')}>
-          <NamesOf members={missing} /> not reachable
+          <MemberNames members={missing} /> not reachable
         </a>
       ) : (
         <>

@@ -31,7 +31,7 @@ import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
 import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
-import type { Rows } from './row-facts.ts';
+import type { RowNames } from './row-facts.ts';
 
 const maxShown = 12;
 const historyMs = 30 * 60_000;
@@ -45,7 +45,7 @@ interface ProblemsProps {
 }
 
 /** Lists what needs attention, with the worst problem first. */
-export function Problems({ status, overview }: ProblemsProps) {
+export function ProblemList({ status, overview }: ProblemsProps) {
   const { problems, problems_total: total, instances_unknown: unknown, node_problems: nodes = [] } = overview;
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const hasClusterProblem = hasProblem(status) || silent.length > 0;
@@ -63,7 +63,7 @@ export function Problems({ status, overview }: ProblemsProps) {
   ];
   const listed = problems.filter((problem) => !isToldBySilence(problem, overview));
   const more = total - problems.length + listed.length - maxShown;
-  const named: Rows = {
+  const named: RowNames = {
     services: new Set(listed.slice(0, maxShown).map(({ service }) => service)),
     nodes: new Set(nodes.map(({ node }) => node)),
   };
@@ -241,7 +241,7 @@ function Forgotten({ before }: { readonly before: string }) {
   );
 }
 
-function ProblemText({ problem, rows }: { readonly problem: Problem; readonly rows: Rows }) {
+function ProblemText({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
   const { service, since } = problem;
   const verdict = verdictOfProblem(problem);
   const { icon, text } = shownVerdict(verdict);

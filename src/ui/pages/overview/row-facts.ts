@@ -7,7 +7,7 @@ import { failureText } from '../../../model/verdict.ts';
 import { remarksOf } from '../problem-summary.ts';
 
 /** The names of the services and the nodes that have rows on the overview. */
-export interface Rows {
+export interface RowNames {
   readonly services: ReadonlySet<string>;
   readonly nodes: ReadonlySet<string>;
 }
@@ -15,7 +15,7 @@ export interface Rows {
 type RowFact = Pick<ServiceFact, 'kind' | 'subject' | 'text'>;
 
 /** Returns the facts that the row states, and one fact for each other row to which it refers instead. */
-export function rowFactsOf(problem: Problem, { services, nodes }: Rows): Record<'own' | 'elsewhere', RowFact[]> {
+export function rowFactsOf(problem: Problem, { services, nodes }: RowNames): Record<'own' | 'elsewhere', RowFact[]> {
   const { facts = factsFromVerdict(problem), verdict, dependents } = problem;
   const own: RowFact[] = [];
   const elsewhere = new Map<string, RowFact>();

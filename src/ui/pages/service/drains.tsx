@@ -2,7 +2,7 @@ import { type Verdict, verdictsOf } from '../../../model/verdict.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
 
 /** Lists the restarts in progress, and the other drains of a service. */
-export function Drains({ verdict }: { readonly verdict: Verdict }) {
+export function DrainList({ verdict }: { readonly verdict: Verdict }) {
   const drained = verdictsOf(verdict).flatMap((each) => each.drained ?? []);
   if (drained.length === 0) return null;
   return (

@@ -15,7 +15,7 @@ interface ExpectationProps {
 }
 
 /** Shows the facts that advise `expect`, and offers a button to those who may run it. */
-export function Expectation({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
+export function ExpectAdvice({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
   const identity = useIdentity();
   const [chosen, choose] = useState<EnvironmentVerdict | null>(null);
   const mayWrite = ({ environment = assumedEnvironment }: EnvironmentVerdict): boolean =>

@@ -14,7 +14,7 @@ import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
 import { CheckText, fieldsOfChecks, worstCheck } from '../../parts/checks.tsx';
 import { CopyButton } from '../../parts/copy.tsx';
-import { FieldName } from '../../parts/field-name.tsx';
+import { FieldLabel } from '../../parts/field-name.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId, isLongId } from '../../parts/instance-id.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
@@ -425,7 +425,7 @@ function Details({ instance, columns, children }: WideRowProps & { readonly chil
           {facts.map(([field, value]) => (
             <Fragment key={field}>
               <dt>
-                <FieldName name={field} />
+                <FieldLabel name={field} />
               </dt>
               <dd>
                 {value} {field.startsWith('interfaces.') && <CopyButton text={value} what={field} />}

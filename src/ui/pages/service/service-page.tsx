@@ -28,8 +28,8 @@ import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '.
 import { byDistance, useSources } from '../../parts/sources.ts';
 import { Since } from '../../parts/time.tsx';
 import { capitalised, count, counted } from '../../parts/words.ts';
-import { linkTo, type Route } from '../../route.ts';
-import type { Page } from '../page.ts';
+import { linkTo, type PageRoute } from '../../route.ts';
+import type { PageComponent } from '../page.ts';
 import { countOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
@@ -44,8 +44,8 @@ import './service.css';
 
 const ConsulFacts = onDemand(async () => (await import('./consul-facts.tsx')).ConsulFacts);
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
-const Drains = onDemand(async () => (await import('./drains.tsx')).Drains);
-const Expectation = onDemand(async () => (await import('./expectation.tsx')).Expectation);
+const DrainList = onDemand(async () => (await import('./drains.tsx')).DrainList);
+const ExpectAdvice = onDemand(async () => (await import('./expectation.tsx')).ExpectAdvice);
 const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
@@ -68,10 +68,10 @@ const shownRelated = 12;
 
 interface ServiceProps {
   readonly name: string;
-  readonly query: Route['query'];
+  readonly query: PageRoute['query'];
 }
 
-const ServicePage: Page = ({ subject, query }) => <Service key={subject} name={subject ?? ''} query={query} />;
+const ServicePage: PageComponent = ({ subject, query }) => <Service key={subject} name={subject ?? ''} query={query} />;
 export default ServicePage;
 
 /** The page of one service, with its instances, changes, dependencies and watchers. */
@@ -158,7 +158,7 @@ function Service({ name, query }: ServiceProps) {
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
           {/* The current facts have the drains, but a member of an earlier release sends none. */}
           {summary.verdict && summary.instances_draining > 0 && explanation && !explanation.current_facts && (
-            <Drains verdict={summary.verdict} />
+            <DrainList verdict={summary.verdict} />
           )}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
             {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
@@ -189,7 +189,7 @@ function Findings({ explanation, hasProblem }: { readonly explanation: Explanati
         <Why explanation={explanation} hasProblem={hasProblem} />
       )}
       {verdict && facts?.some(({ kind }) => kind === 'advice') && (
-        <Expectation name={service} verdict={verdict} facts={facts} />
+        <ExpectAdvice name={service} verdict={verdict} facts={facts} />
       )}
     </>
   );

@@ -21,7 +21,7 @@ import {
 import { Strokes } from '../../parts/strokes.tsx';
 import { Since } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { linkTo, type Route, replaceRoute } from '../../route.ts';
+import { linkTo, type PageRoute, replaceRoute } from '../../route.ts';
 
 /** The width of a group of five strokes and the gap after it. Each stroke stands for one instance. */
 const fiveStrokesPx = 17;
@@ -236,7 +236,7 @@ interface TableProps {
   readonly gone: readonly Problem[];
   /** Maps the name of a service to its problem. The worst problem comes first. */
   readonly problems: ReadonlyMap<string, Problem>;
-  readonly query: Route['query'];
+  readonly query: PageRoute['query'];
 }
 
 /**

@@ -14,15 +14,15 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { useSources } from '../../parts/sources.ts';
-import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
+import { Dropdown, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { count, counted } from '../../parts/words.ts';
-import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
+import { linkTo, type PageRoute, replaceRoute, unknownParameters } from '../../route.ts';
 import { servingSentence } from '../overview/overview-words.ts';
-import type { Page } from '../page.ts';
+import type { PageComponent } from '../page.ts';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
 
-type Query = Route['query'];
+type Query = PageRoute['query'];
 
 /** The page asks for the most services that the API returns at once. */
 const limit = 10_000;
@@ -103,7 +103,7 @@ function hasNoInstances({ instances, environments }: Problem, environment: strin
   return environments.some((each) => each.environment === environment && each.instances === 0);
 }
 
-const ServicesPage: Page = ({ query }) => <AllServices query={query} />;
+const ServicesPage: PageComponent = ({ query }) => <AllServices query={query} />;
 export default ServicesPage;
 
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
@@ -281,7 +281,7 @@ function Filters({ query, all }: FiltersProps) {
     filter: (typeof filters)[number],
     title: string,
     options: readonly (readonly [value: string, text: string])[],
-  ) => <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />;
+  ) => <Dropdown title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />;
   const chosen = (filter: keyof typeof choices) => choices[filter].map((each) => [each, each] as const);
   return (
     <>

@@ -4,7 +4,7 @@ import type { PastChange } from '../../../model/history.ts';
 import { instanceLabel } from '../../../model/nodes/instance-names.ts';
 import { shownFields } from '../../../model/stored/fields.ts';
 import { fieldsOfChecks } from '../../parts/checks.tsx';
-import { FieldName } from '../../parts/field-name.tsx';
+import { FieldLabel } from '../../parts/field-name.tsx';
 import { Since } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
@@ -57,7 +57,7 @@ export function ChangeDetails({ change }: { readonly change: PastChange }) {
         {[...names].map((name) => (
           <Fragment key={name}>
             <dt>
-              <FieldName name={name} />
+              <FieldLabel name={name} />
             </dt>
             <dd>
               {replaced.get(name) && <del>{replaced.get(name)}</del>}{' '}

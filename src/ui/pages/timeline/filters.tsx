@@ -1,9 +1,9 @@
 import type { HistoryQuery } from '../../../model/history.ts';
 import type { ChangeType, QueryableStatus } from '../../../model/records.ts';
-import { Choice, environments, NameFilter, TimeFilter } from '../../parts/tools.tsx';
-import { linkTo, type Route, replaceRoute } from '../../route.ts';
+import { Dropdown, environments, NameFilter, TimeFilter } from '../../parts/tools.tsx';
+import { linkTo, type PageRoute, replaceRoute } from '../../route.ts';
 
-type Query = Route['query'];
+type Query = PageRoute['query'];
 
 /** The page's URL accepts these filters of `GET /v1/history`, under the same names. */
 const filters = [
@@ -71,7 +71,7 @@ export function Filters({ query, revision }: FiltersProps) {
     replaceRoute(linkTo('timeline', revision, { ...used, service: '', instance_id: '', name }));
   };
   const select = (filter: (typeof filters)[number], title: string, options: readonly (readonly [string, string])[]) => (
-    <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />
+    <Dropdown title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />
   );
   return (
     <>

@@ -8,18 +8,18 @@ import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { duration, Since, secondsSince } from '../../parts/time.tsx';
 import { Tools } from '../../parts/tools.tsx';
 import { counted } from '../../parts/words.ts';
-import { linkTo, type Route, unknownParameters } from '../../route.ts';
-import type { Page } from '../page.ts';
+import { linkTo, type PageRoute, unknownParameters } from '../../route.ts';
+import type { PageComponent } from '../page.ts';
 import { ChangeDetails } from './change-details.tsx';
 import { Chart } from './chart.tsx';
 import { Filters, filtersOf, historyFilter } from './filters.tsx';
 
-type Query = Route['query'];
+type Query = PageRoute['query'];
 
 /** The page of a revision also lists this many newer revisions above the selected one. */
 const newerRevisions = 8;
 
-const TimelinePage: Page = ({ subject, query }) =>
+const TimelinePage: PageComponent = ({ subject, query }) =>
   subject === null ? (
     <Latest key={subjectOf(query)} query={query} />
   ) : /^\d+$/.test(subject) ? (

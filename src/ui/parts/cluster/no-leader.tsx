@@ -3,7 +3,7 @@ import type { ClusterStatus } from '../../../model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { leaderlessSinceMs } from '../../live/freshness.ts';
 import { linkTo } from '../../route.ts';
-import { NamesOf } from '../short-name.tsx';
+import { MemberNames } from '../short-name.tsx';
 import { counted } from '../words.ts';
 import { isElecting, isRemoved } from './election.ts';
 
@@ -22,7 +22,7 @@ export function NoLeader({ status }: { readonly status: ClusterStatus }) {
         count
       ) : (
         <>
-          <NamesOf members={missing} /> not reachable
+          <MemberNames members={missing} /> not reachable
         </>
       )}
       , <a href={linkTo('cluster')}>no leader</a>.

@@ -46,7 +46,7 @@ function isShortcut({ key, ctrlKey, metaKey, shiftKey, target }: KeyboardEvent, 
 }
 
 /** The search field at the top of every page. */
-export function Search() {
+export function SearchBox() {
   const [text, setText] = useState('');
   /** The link of the selected result, which stays selected when other results arrive. */
   const [selected, select] = useState<string | null>(null);

@@ -1,13 +1,13 @@
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ClusterStatus } from '../../../model/service.ts';
-import { Account } from '../../access/account.tsx';
+import { AccountMenu } from '../../access/account.tsx';
 import { session } from '../../access/session.ts';
 import { connection, hasLeader, respondingUrl, state } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { isRemoved, isWaiting } from '../cluster/election.ts';
-import { Search } from './search.tsx';
+import { SearchBox } from './search.tsx';
 import { isDark, switchTheme } from './theme.ts';
 import '../lists/skippable.css';
 import './top-bar.css';
@@ -97,7 +97,7 @@ export function TopBar({ page }: { readonly page: string }) {
             API
           </a>
         </nav>
-        <Search />
+        <SearchBox />
         <Connection />
         <button
           type="button"
@@ -115,7 +115,7 @@ export function TopBar({ page }: { readonly page: string }) {
         <a class="soft" href={`${respondingUrl.value}/manual/`} aria-label="Manual" title="Open the manual">
           ?
         </a>
-        <Account />
+        <AccountMenu />
       </div>
     </header>
   );

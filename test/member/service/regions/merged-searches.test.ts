@@ -3,7 +3,7 @@ import { inOneGo, type Sliced } from '../../../../src/base/slices.ts';
 import {
   mergingPages,
   mergingService,
-  type Search,
+  type RegionSearch,
   selectingNearest,
 } from '../../../../src/member/service/regions/merged-searches.ts';
 import { defaultTtlPolicy } from '../../../../src/model/lease-times.ts';
@@ -16,7 +16,7 @@ import { Page } from '../../../../src/registry/catalog/page.ts';
 /** A search pauses after about 1,000 steps. */
 const perRegion = 1_500;
 
-function regionOf(datacenter: string, distance: number): Search & { readonly catalog: Catalog } {
+function regionOf(datacenter: string, distance: number): RegionSearch & { readonly catalog: Catalog } {
   const catalog = new Catalog();
   const body = { name: 'web', version: '1.0.0', interfaces: { TCP: '10.0.0.1:80' } };
   const common = {
@@ -35,7 +35,7 @@ function* instancesOf(selecting: Sliced<{ readonly instances: readonly Instance[
   return (yield* selecting).instances;
 }
 
-test.each<[string, (searches: readonly Search[]) => Sliced<readonly Instance[]>, number]>([
+test.each<[string, (searches: readonly RegionSearch[]) => Sliced<readonly Instance[]>, number]>([
   ['a lookup in all regions', (searches) => mergingService(searches, 'web', false), 2 * perRegion],
   ['a lookup in the nearest region', (searches) => mergingService(searches, 'web', true), perRegion],
   ['a list of all regions', (searches) => instancesOf(mergingPages(searches, 5_000, 0)), 2 * perRegion],

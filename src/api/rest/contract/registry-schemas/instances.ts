@@ -36,7 +36,7 @@ import {
   targetBody,
   updateBody,
 } from '../../../../model/validation/registration-schemas.ts';
-import { count, type Fields, fieldsOf, timestamp } from '../fields.ts';
+import { count, type FieldSchemas, fieldsOf, timestamp } from '../fields.ts';
 import { errorCode, id, leaseId, name, revision, status, version, weight } from './common-fields.ts';
 
 const ttl = fieldsOf<Ttl>()({
@@ -71,7 +71,7 @@ const optionalClientSchemas = Object.fromEntries(
       field === 'checks' ? z.array(check).optional() : (registrationBody as unknown as z.ZodObject).shape[field];
     return [field, schema.describe(fields[field].description)];
   }),
-) as Fields<Pick<InstanceRecord, OptionalClientField>>;
+) as FieldSchemas<Pick<InstanceRecord, OptionalClientField>>;
 
 const record = {
   name,

@@ -1,4 +1,4 @@
-import type { RestRequest } from '../../../../client/rest/requests.ts';
+import type { OutgoingRequest } from '../../../../client/rest/requests.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 
 export type ActionKind = 'drain' | 'undrain' | 'weigh' | 'deregister';
@@ -29,7 +29,7 @@ export const labels: Readonly<Record<ActionKind, string>> = {
 export function requestFor(
   { kind, instance: { name, id } }: Action,
   { reason, weight, force }: ActionInput,
-): RestRequest {
+): OutgoingRequest {
   const path = `/v1/services/${name}/${id}`;
   const why = reason === '' ? {} : { reason };
   if (kind === 'deregister') return { method: 'DELETE', path, query: new URLSearchParams(why) };
