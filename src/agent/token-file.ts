@@ -24,7 +24,7 @@ export function followTokenFile(
 ): () => string {
   let reported: readonly string[] = [];
   const read = () => {
-    const { token, problems } = tokenIn(file);
+    const { token, problems } = readToken(file);
     for (const problem of problems) if (!reported.includes(problem)) warn(problem);
     reported = problems;
     return token;
@@ -43,7 +43,7 @@ export function followTokenFile(
   };
 }
 
-function tokenIn(file: string): { readonly token: string; readonly problems: readonly string[] } {
+function readToken(file: string): { readonly token: string; readonly problems: readonly string[] } {
   let bytes: Buffer;
   try {
     bytes = readFileSync(file);

@@ -6,7 +6,7 @@ import type { Consistency, LongPoll, ServedOptions, Source } from '../model/serv
 import { isWriteRight } from './access/access.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
-import { idempotencyKeyOf, nodeLimitFor, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
+import { nodeLimitFor, parseIdempotencyKey, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { environmentsOf, nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
@@ -335,7 +335,7 @@ export class Call implements Permissions {
       arrivedMs,
       // An expired deadline is passed on as 1 ms, because only the registry knows whether the request had an effect.
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
-      idempotencyKey: isWriteRight(right) ? idempotencyKeyOf(this.arrival) : undefined,
+      idempotencyKey: isWriteRight(right) ? parseIdempotencyKey(this.arrival) : undefined,
       actor: isWriteRight(right) ? actorOf(this.#identity, this.client) : undefined,
       sender:
         lane === 'heartbeat' || this.#operation === operations.reportCalls

@@ -33,7 +33,7 @@ import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
-import { changeSource, deleteSource, openSource, sourcesOf } from './access/source-calls.ts';
+import { changeSource, deleteSource, openSource, requireSources } from './access/source-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
@@ -44,14 +44,14 @@ import {
   enrolNode,
   inviteNodes,
   listNodeInvitations,
-  nodeInvitationsOf,
   removeNode,
+  requireNodeInvitations,
 } from './nodes/enrolment-calls.ts';
 import { onlyMembers, type Permissions, type Services } from './operation-context.ts';
 import { ConsulAgent } from './operations/consul-agent.ts';
 import { ConsulCatalog } from './operations/consul-catalog.ts';
 import { memoryOfSteps, readKeys, transact } from './operations/key-calls.ts';
-import { awaitClaim, lockNamedIn, locksOf } from './operations/lock-calls.ts';
+import { awaitClaim, lockNamedIn, requireLocks } from './operations/lock-calls.ts';
 import { createSession, destroySession, readSessions, renewSession } from './operations/session-calls.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
@@ -134,7 +134,7 @@ const ofSource = <Out>(run: Work<unknown, Out>['run']): Operation<unknown, Out> 
  */
 const ofAgent = <In, Out = void>(run: (agent: ConsulAgent, input: In) => Promise<Out>, inItsLane = write) =>
   inItsLane((services, input: In & { readonly agent: string }, options, caller) =>
-    run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
+    run(new ConsulAgent(services, requireCompat(services), input.agent, options, caller), input),
   );
 
 interface AgentRegistration {
@@ -183,25 +183,25 @@ export const operations = {
   heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },
   extendLeases: renewal(extendAll),
 
-  claimLock: ofLock((services, input, options) => locksOf(services).claim(input, options)),
-  renewClaim: ofLock((services, input, options) => locksOf(services).renew(input, options), renewal),
-  releaseClaim: ofLock((services, input, options) => locksOf(services).release(input, options)),
+  claimLock: ofLock((services, input, options) => requireLocks(services).claim(input, options)),
+  renewClaim: ofLock((services, input, options) => requireLocks(services).renew(input, options), renewal),
+  releaseClaim: ofLock((services, input, options) => requireLocks(services).release(input, options)),
   revokeLock: {
-    ...ofLock((services, input, options) => locksOf(services).revoke(input, options)),
+    ...ofLock((services, input, options) => requireLocks(services).revoke(input, options)),
     audit: changes(lockRevocation, lockNamedIn),
   } as Operation<unknown, LockRecord>,
   awaitClaim: watch(awaitClaim),
-  locks: read((services, query: LocksQuery, options) => locksOf(services).list(query, options)),
+  locks: read((services, query: LocksQuery, options) => requireLocks(services).list(query, options)),
 
   openSource: ofSource(openSource),
   changeSource: ofSource(changeSource),
   deleteSource: ofSource(deleteSource),
-  sources: read((services, _, options) => sourcesOf(services).list(options)),
+  sources: read((services, _, options) => requireSources(services).list(options)),
 
   registerConsulService: write((services, input: AgentRegistration | CatalogRegistration, options, caller) =>
     'node' in input
-      ? new ConsulCatalog(services, compatOf(services), input.agent, options, caller).register(input)
-      : new ConsulAgent(services, compatOf(services), input.agent, options, caller).register(
+      ? new ConsulCatalog(services, requireCompat(services), input.agent, options, caller).register(input)
+      : new ConsulAgent(services, requireCompat(services), input.agent, options, caller).register(
           input.service,
           input.keepsChecks,
         ),
@@ -210,8 +210,8 @@ export const operations = {
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
   deregisterConsulNode: write((services, { agent, serviceId, checkId, mustBeDead }: NodeRemoval, options, caller) =>
     mustBeDead
-      ? new ConsulAgent(services, compatOf(services), agent, options, caller).removeDeadNode()
-      : new ConsulCatalog(services, compatOf(services), agent, options, caller).deregister(serviceId, checkId),
+      ? new ConsulAgent(services, requireCompat(services), agent, options, caller).removeDeadNode()
+      : new ConsulCatalog(services, requireCompat(services), agent, options, caller).deregister(serviceId, checkId),
   ),
   drainConsulService: ofAgent<{ id: string; reason: string | null; force?: boolean }>((agent, { id, reason, force }) =>
     agent.drain(id, reason, force),
@@ -235,7 +235,7 @@ export const operations = {
   readSessions: read(readSessions),
 
   listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
-    compatOf(services).listing(scope, view, options),
+    requireCompat(services).listing(scope, view, options),
   ),
   instances: read(({ registry }, { name, filter }: { name: string; filter: InstanceFilter }, options) =>
     registry.getInstances(name, filter, options),
@@ -259,14 +259,14 @@ export const operations = {
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
   stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
   watch: watchAnyEvents as Operation<InstanceWatchQuery, AsyncIterator<WatchEvent>>,
-  follow: watch((services, follower: Subscriber, options) => compatOf(services).follow(follower, options)),
+  follow: watch((services, follower: Subscriber, options) => requireCompat(services).follow(follower, options)),
 
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),
   figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
   whoAmI: monitoring((services, _input, options, { identity }): Eventually<IdentityRecord> => {
     if (services.whoAmI) return services.whoAmI(options);
-    tokensOf(services);
+    requireTokens(services);
     return toIdentityRecord(identity);
   }),
   metrics: monitoring(async (services, _, options) => {
@@ -285,30 +285,30 @@ export const operations = {
   describe: probe(() => {}),
 
   /** The audit gets its entry before the first byte is sent, so a download that breaks off is recorded too. */
-  backUp: backup(reads('backup'), (services) => operatorOf(services).backUp()),
+  backUp: backup(reads('backup'), (services) => requireOperator(services).backUp()),
   invite: admin<unknown, Invitation>(
     changes(
       'invite-member',
       (request, made) => made && invitationTarget(made.node, made.id, parseInvitationRequest(request).replaces),
     ),
     (services, request, _options, { identity }) =>
-      operatorOf(services).invite(parseInvitationRequest(request), identity),
+      requireOperator(services).invite(parseInvitationRequest(request), identity),
   ),
-  invitations: admin(reads('list-invitations'), (services) => operatorOf(services).invitations()),
+  invitations: admin(reads('list-invitations'), (services) => requireOperator(services).invitations()),
   revokeInvitation: admin(changes('revoke-invitation', itself), (services, id: string) =>
-    operatorOf(services).revokeInvitation(id),
+    requireOperator(services).revokeInvitation(id),
   ),
   removeMember: admin(changes('remove-member', itself), (services, id: string) =>
-    operatorOf(services).removeMember(id),
+    requireOperator(services).removeMember(id),
   ),
   moveLeadership: admin(changes('move-leadership', itself), (services, to: string) =>
-    operatorOf(services).moveLeadership(to),
+    requireOperator(services).moveLeadership(to),
   ),
   drainMember: admin(changes('drain-member', itself), (services, id: string) =>
-    operatorOf(services).drainMember(id, true),
+    requireOperator(services).drainMember(id, true),
   ),
   undrainMember: admin(changes('undrain-member', itself), (services, id: string) =>
-    operatorOf(services).drainMember(id, false),
+    requireOperator(services).drainMember(id, false),
   ),
 
   inviteNodes: admin<unknown, CreatedNodeInvitation>(
@@ -317,7 +317,7 @@ export const operations = {
   ),
   nodeInvitations: admin(reads('list-node-invitations'), listNodeInvitations),
   revokeNodeInvitation: admin(changes('revoke-node-invitation', itself), (services, id: string) =>
-    nodeInvitationsOf(services).revoke(id),
+    requireNodeInvitations(services).revoke(id),
   ),
   /** A new host has no token yet. Its invitation takes the place of a right. */
   caOfInvitation: inLane('none', 'request')(caOfInvitation),
@@ -328,7 +328,7 @@ export const operations = {
     changes('create-token', nameIn),
     async (services, request: unknown, { client = '' }, { identity }) => {
       const token = newToken();
-      const record = await tokensOf(services).create(
+      const record = await requireTokens(services).create(
         parseTokenRequest(request),
         hashOf(token),
         actorOf(identity, client),
@@ -339,20 +339,20 @@ export const operations = {
   updateToken: admin(
     changes('update-token', nameIn),
     (services, { name, body }: { name: string; body: unknown }, { client = '' }, { identity }) =>
-      tokensOf(services).update(
+      requireTokens(services).update(
         parseRequest(tokenName, name, 'The name'),
         parseRequest(tokenUpdate, body),
         actorOf(identity, client),
       ),
   ),
   deleteToken: admin(changes('delete-token', itself), (services, name: string, { client = '' }, { identity }) =>
-    tokensOf(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
+    requireTokens(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
   ),
-  tokens: admin(reads('list-tokens'), async (services) => ({ tokens: await tokensOf(services).list() })),
+  tokens: admin(reads('list-tokens'), async (services) => ({ tokens: await requireTokens(services).list() })),
   tokenChanges: admin(reads('read-token-history'), async (services) => ({
-    changes: await tokensOf(services).changes(),
+    changes: await requireTokens(services).changes(),
   })),
-  audit: admin(reads('read-audit'), (services, query: unknown) => auditOf(services).read(parseAuditQuery(query))),
+  audit: admin(reads('read-audit'), (services, query: unknown) => requireAudit(services).read(parseAuditQuery(query))),
 } as const;
 
 function itself(name: string): string {
@@ -371,22 +371,22 @@ export function throwIfDenied(error: RegistryError): void {
   if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
 }
 
-function tokensOf({ tokens }: Services): TokenService {
+function requireTokens({ tokens }: Services): TokenService {
   if (tokens) return tokens;
   throw onlyMembers();
 }
 
-function auditOf({ audit }: Services): AuditService {
+function requireAudit({ audit }: Services): AuditService {
   if (audit) return audit;
   throw onlyMembers();
 }
 
-function compatOf({ compat }: Services): CompatService {
+function requireCompat({ compat }: Services): CompatService {
   if (compat) return compat.service;
   throw onlyMembers();
 }
 
-function operatorOf({ operator }: Services): OperatorService {
+function requireOperator({ operator }: Services): OperatorService {
   if (operator) return operator;
   throw onlyMembers();
 }

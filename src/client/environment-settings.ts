@@ -11,7 +11,7 @@ export function tokenFromEnvironment(): TokenSource {
   const { MANIFEST_AUTH_TOKEN: token, MANIFEST_AUTH_TOKEN_FILE: file } = globalThis.process?.env ?? {};
   const problem = token ? literalProblem(token.trim()) : null;
   if (problem !== null) warnFirst(`MANIFEST_AUTH_TOKEN: ${problem}`, 'ManifestSettingsWarning');
-  return token || (file ? tokenIn(file) : undefined);
+  return token || (file ? createTokenReader(file) : undefined);
 }
 
 /**
@@ -20,7 +20,7 @@ export function tokenFromEnvironment(): TokenSource {
  */
 export function caFromEnvironment(): CaSource {
   const file = globalThis.process?.env?.MANIFEST_CA_FILE;
-  return file ? certificatesIn(file, 'MANIFEST_CA_FILE') : undefined;
+  return file ? readCertificates(file, 'MANIFEST_CA_FILE') : undefined;
 }
 
 /** How often a file with certificates is read again. */
@@ -33,7 +33,7 @@ const expiryChecks = new Map<string, (pem: string) => void>();
  * Returns a function that follows the changes of the file. While the file cannot be used, the last certificates stay.
  * @throws RegistryError `invalid_parameter` if the file cannot be used now
  */
-export function certificatesIn(file: string, setting: string): () => string {
+export function readCertificates(file: string, setting: string): () => string {
   const read = () => {
     const text = decodeSavedText(process.getBuiltinModule('node:fs').readFileSync(file));
     if (text.includes('-----END CERTIFICATE-----')) return text;
@@ -66,7 +66,7 @@ export function certificatesIn(file: string, setting: string): () => string {
 }
 
 /** Reads the file for each request, because the token can be replaced. While it cannot be read, the last token is used. */
-function tokenIn(file: string): () => string {
+function createTokenReader(file: string): () => string {
   // The value of the variable is not shown: it can be the token itself, by mistake.
   const warn = (problem: string) => warnFirst(`MANIFEST_AUTH_TOKEN_FILE: ${problem}`, 'ManifestSettingsWarning');
   let latest = '';

@@ -33,7 +33,7 @@ import { type ReportingClient, reportingClients } from './by-name/reporting-clie
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
 import type { ClientTransport } from './calls/member.ts';
-import { responsesOf } from './calls/pages.ts';
+import { fetchPages } from './calls/pages.ts';
 import { RegistryCalls } from './calls/registry-calls.ts';
 import { warnOnce, warnWithoutEnvironment } from './calls/warnings.ts';
 import type { WatchCallOptions } from './calls/watches.ts';
@@ -296,7 +296,7 @@ export class ManifestClient {
     checkOnlyFilters(filter);
     const query = queryCopy(filter);
     const all: ServiceSummary[] = [];
-    for await (const { value } of responsesOf((cursor) => this.calls.catalog({ ...query, cursor }, options))) {
+    for await (const { value } of fetchPages((cursor) => this.calls.catalog({ ...query, cursor }, options))) {
       all.push(...value.services);
     }
     return all;
@@ -400,7 +400,7 @@ export class ManifestClient {
     options?: ReadRequestOptions,
   ): Promise<readonly LockRecord[]> {
     const query = { ...filter };
-    const pages = responsesOf((cursor) => this.calls.locks.list({ ...query, cursor, limit: maxLimit }, options));
+    const pages = fetchPages((cursor) => this.calls.locks.list({ ...query, cursor, limit: maxLimit }, options));
     const all: LockRecord[] = [];
     for await (const { value } of pages) all.push(...value.locks);
     return all;

@@ -97,7 +97,7 @@ export function readBlock(block: Buffer, firstIndex: number, most = Number.POSIT
     if (checksumOf(index, block.subarray(at, checksumAt)) !== block.readUInt32LE(checksumAt)) {
       throw new DamagedBlockError(`entry ${index} fails the checksum that its leader computed`);
     }
-    const kind = kindOf(index, block.readUInt8(at + kindAt) - hasChecksum);
+    const kind = decodeKind(index, block.readUInt8(at + kindAt) - hasChecksum);
     entries.push(new SealedEntry(index, block.readUIntLE(at + termAt, 6), kind, block, at, end));
   }
   return entries;
@@ -113,13 +113,13 @@ export function readStoredBlock(block: Buffer, firstIndex: number): readonly Ent
   for (let at = 0, end = 0; at < block.length; at = end) {
     const index = firstIndex + entries.length;
     end = at + headerBytes + block.readUInt32LE(at);
-    const kind = kindOf(index, block.readUInt8(at + kindAt));
+    const kind = decodeKind(index, block.readUInt8(at + kindAt));
     entries.push({ index, term: block.readUIntLE(at + termAt, 6), kind, data: block.subarray(at + headerBytes, end) });
   }
   return sealBlock(entries);
 }
 
-function kindOf(index: number, code: number): EntryKind {
+function decodeKind(index: number, code: number): EntryKind {
   const kind = kinds[code];
   if (!kind) throw new DamagedBlockError(`entry ${index} is of a kind that this version does not know`);
   return kind;

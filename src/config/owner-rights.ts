@@ -138,7 +138,7 @@ interface Route {
 }
 
 export function ownersAlong(path: string): ReadonlyMap<number, string> {
-  return routeOf(path).owners;
+  return traceRoute(path).owners;
 }
 
 export function othersCanWrite({ mode }: Stats): boolean {
@@ -146,7 +146,7 @@ export function othersCanWrite({ mode }: Stats): boolean {
 }
 
 /** Follows a path as the kernel does. */
-export function routeOf(path: string): Route {
+export function traceRoute(path: string): Route {
   const names = absolute(path).split('/');
   const owners = new Map<number, string>();
   let [reached, links, isShared] = ['/', 0, false];

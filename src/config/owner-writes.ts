@@ -11,8 +11,8 @@ import {
   locateOnly,
   othersCanWrite,
   ownersAlong,
-  routeOf,
   targetProblem,
+  traceRoute,
 } from './owner-rights.ts';
 import { pastLinksOfRoot } from './root-links.ts';
 
@@ -24,7 +24,7 @@ type Write<T> = (path: string) => Promise<T> | T;
  */
 export async function writingInto<T>(target: string, write: Write<T>): Promise<T> {
   if (process.geteuid?.() !== 0) return write(target);
-  const { owners, isShared, place } = routeOf(target);
+  const { owners, isShared, place } = traceRoute(target);
   const choosers = new Map([...owners].filter(([uid]) => isOtherUser(uid)));
   if (choosers.size === 0 && !isShared) return write(target);
   const problem = targetProblem(target, place, choosers);

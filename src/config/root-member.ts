@@ -38,7 +38,7 @@ export function rootNoteOf(config: string, { authTokens }: MemberOptions): RootN
 export function secretsOfRootMember(dataDir: string, clusterSecrets: readonly string[] = []): FileUse['isEntrusted'] {
   return (uid, path) => {
     try {
-      const { asRoot, fingerprints } = rootRecordIn(dataDir);
+      const { asRoot, fingerprints } = readRootRecord(dataDir);
       // Releases up to 0.3.0 noted no users, and backups must go on until such a member is restarted.
       if (!fingerprints || asRoot?.users.includes(uid) === false) return false;
       const known = [...fingerprints.clusterSecrets, ...fingerprints.authTokens, ...(asRoot?.tokens ?? [])];
@@ -55,7 +55,7 @@ export function secretsOfRootMember(dataDir: string, clusterSecrets: readonly st
   };
 }
 
-function rootRecordIn(dataDir: string): Partial<RootRecord> {
+function readRootRecord(dataDir: string): Partial<RootRecord> {
   const descriptor = openSync(restoreFileIn(dataDir), constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     const { uid, mode } = fstatSync(descriptor);

@@ -8,7 +8,7 @@ import { type FileUse, withOwnerRights } from './owner-rights.ts';
  * @throws Error that says what is wrong with the file or its name
  */
 export function readSavedFile(file: string): string {
-  return textOf(file, () => readFileSync(file), '');
+  return readText(file, () => readFileSync(file), '');
 }
 
 /**
@@ -16,10 +16,10 @@ export function readSavedFile(file: string): string {
  * @param ifMissing the end of the message if there is no such file
  */
 export function readGuardedFile(file: string, use: FileUse = {}, ifMissing = ''): string {
-  return textOf(file, () => withOwnerRights(file, use, (path) => readFileSync(path)), ifMissing);
+  return readText(file, () => withOwnerRights(file, use, (path) => readFileSync(path)), ifMissing);
 }
 
-function textOf(file: string, read: () => Uint8Array, ifMissing: string): string {
+function readText(file: string, read: () => Uint8Array, ifMissing: string): string {
   let bytes: Uint8Array;
   try {
     bytes = read();

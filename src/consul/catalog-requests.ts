@@ -3,11 +3,11 @@ import { checkJson } from '../model/validation/json-values.ts';
 import {
   type CheckDefinition,
   type ConsulDefinition,
-  checkIn,
   lineIn,
-  metaIn,
+  parseCheckDefinition,
+  parseMeta,
+  parseServiceDefinition,
   refuseUnspecifiedAddress,
-  serviceIn,
 } from './definitions.ts';
 import type { ExternalNode } from './external-nodes.ts';
 import { Fields, invalid } from './fields.ts';
@@ -49,16 +49,16 @@ export interface CatalogRemoval extends OfNode {
 export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   checkJson(body);
   const fields = new Fields(body, known.catalogRegistrationFields);
-  const ofNode = nodeIn(fields);
+  const ofNode = parseNode(fields);
   const all = [
     ...(fields.has('Check') ? [fields.object('Check', known.catalogCheckFields)] : []),
     ...fields.objects('Checks', known.catalogCheckFields),
-  ].map((check) => catalogCheckIn(check, ofNode.agent));
+  ].map((check) => parseCatalogCheck(check, ofNode.agent));
   const checks = all.filter(({ serviceId }) => serviceId !== '');
   const node = {
     name: fields.text('Node'),
     address: lineIn(fields, 'Address'),
-    meta: nodeMetaIn(fields),
+    meta: parseNodeMeta(fields),
     checks: all.filter(({ serviceId }) => serviceId === '').map(asNodeCheck),
   };
   const onlyAddsChecks = node.address === '' && all.length > 0 && !fields.has('Service');
@@ -72,7 +72,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   }
   const own = fields.object('Service', known.serviceFields);
   if (own.has('Check') || own.has('Checks')) throw invalid('Invalid Service: put Check and Checks beside Service.');
-  const service = serviceIn(own, 'Service', ofNode.agent, '');
+  const service = parseServiceDefinition(own, 'Service', ofNode.agent, '');
   refuseUnspecifiedAddress(service.address || node.address);
   if (checks.some(({ serviceId }) => serviceId !== service.id)) {
     throw invalid(`Invalid check: ServiceID must be ${JSON.stringify(service.id)}, the ID of the request's service.`);
@@ -84,10 +84,10 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
 export function parseCatalogRemoval(body: unknown): CatalogRemoval {
   checkJson(body);
   const fields = new Fields(body, known.catalogRemovalFields);
-  return { ...nodeIn(fields), serviceId: fields.text('ServiceID'), checkId: fields.text('CheckID') };
+  return { ...parseNode(fields), serviceId: fields.text('ServiceID'), checkId: fields.text('CheckID') };
 }
 
-function nodeIn(fields: Fields): OfNode {
+function parseNode(fields: Fields): OfNode {
   const name = fields.text('Node');
   if (name === '') throw invalid('Must provide node. Set Node.');
   // A space would make the keys of `consulKey` ambiguous.
@@ -97,7 +97,7 @@ function nodeIn(fields: Fields): OfNode {
   return { agent: name.toLowerCase(), datacenter: fields.text('Datacenter') };
 }
 
-function catalogCheckIn(fields: Fields, agent: string): CatalogCheck {
+function parseCatalogCheck(fields: Fields, agent: string): CatalogCheck {
   const [name, serviceId, node] = [lineIn(fields, 'Name'), fields.text('ServiceID'), fields.text('Node')];
   const id = lineIn(fields, 'CheckID') || name;
   if (id === '') throw invalid('Missing check name. Set CheckID or Name.');
@@ -108,7 +108,7 @@ function catalogCheckIn(fields: Fields, agent: string): CatalogCheck {
       'Invalid check: Manifest keeps no status that nothing checks. Set Definition with Interval and one of HTTP, TCP and GRPC, or omit the check.',
     );
   }
-  const definition = checkIn(probe, id, name, fields);
+  const definition = parseCheckDefinition(probe, id, name, fields);
   return { serviceId, definition: { ...definition, shown: shownDefinition(probe, definition) } };
 }
 
@@ -136,10 +136,10 @@ function asNodeCheck({ definition }: CatalogCheck): CheckDefinition {
   return { ...definition, check, ofNode: true };
 }
 
-function nodeMetaIn(fields: Fields): ExternalNode['meta'] {
+function parseNodeMeta(fields: Fields): ExternalNode['meta'] {
   // Reads add this key to the node of an agent, and a client may send back what it has read.
   const { 'consul-network-segment': _segment, ...given } = fields.textMap('NodeMeta');
   if (Buffer.byteLength(JSON.stringify(given)) > maxNodeMetaBytes)
     throw invalid(`Invalid NodeMeta. It can have at most ${maxNodeMetaBytes} bytes as JSON.`);
-  return metaIn(given, 'NodeMeta');
+  return parseMeta(given, 'NodeMeta');
 }

@@ -42,11 +42,16 @@ const unsupportedChecks = [
  * @throws RegistryError `validation_error`, or `not_found` for a feature of Consul that Manifest does not have
  */
 export function parseService(body: unknown, agent: string, source: string): ConsulDefinition {
-  return serviceIn(fieldsOfBody(body, known.serviceFields), 'Name', agent, source);
+  return parseServiceDefinition(fieldsOfBody(body, known.serviceFields), 'Name', agent, source);
 }
 
 /** @param nameField the field that has the service's name, which is `Service` in the catalog */
-export function serviceIn(fields: Fields, nameField: string, agent: string, source: string): ConsulDefinition {
+export function parseServiceDefinition(
+  fields: Fields,
+  nameField: string,
+  agent: string,
+  source: string,
+): ConsulDefinition {
   const name = lineIn(fields, nameField);
   if (name === '') throw invalid(`Missing service name. Set ${nameField}.`);
   const id = lineIn(fields, 'ID') || name;
@@ -85,9 +90,9 @@ export function serviceIn(fields: Fields, nameField: string, agent: string, sour
     address,
     port: fields.count('Port') || (ports.find((each) => each.Default)?.Port ?? 0),
     tags: tagsIn(fields),
-    meta: metaIn(fields.textMap('Meta'), 'Service Meta'),
+    meta: parseMeta(fields.textMap('Meta'), 'Service Meta'),
     // Consul's Go client sends weights of 0 to the catalog unless the program sets them.
-    weights: weightsIn(fields, nameField === 'Service' ? fields.has('Weights') : fields.isSet('Weights')),
+    weights: parseWeights(fields, nameField === 'Service' ? fields.has('Weights') : fields.isSet('Weights')),
     others: {
       ...(tagged.length > 0 && { TaggedAddresses: Object.fromEntries(tagged) }),
       ...(ports.length > 0 && { Ports: ports }),
@@ -95,7 +100,11 @@ export function serviceIn(fields: Fields, nameField: string, agent: string, sour
     },
     checks: checks.map((check, position) => {
       const defaultId = checks.length === 1 ? `service:${id}` : `service:${id}:${position + 1}`;
-      return checkIn(check, lineIn(check, 'CheckID') || defaultId, lineIn(check, 'Name') || `Service '${name}' check`);
+      return parseCheckDefinition(
+        check,
+        lineIn(check, 'CheckID') || defaultId,
+        lineIn(check, 'Name') || `Service '${name}' check`,
+      );
     }),
   };
 }
@@ -105,7 +114,7 @@ export function parseCheck(body: unknown): { readonly serviceId: string; readonl
   const fields = fieldsOfBody(body, known.standaloneCheckFields);
   const [name, serviceId] = [lineIn(fields, 'Name'), fields.text('ServiceID')];
   if (name === '') throw invalid('Missing check name. Set Name.');
-  const definition = checkIn(fields, lineIn(fields, 'ID') || lineIn(fields, 'CheckID') || name, name);
+  const definition = parseCheckDefinition(fields, lineIn(fields, 'ID') || lineIn(fields, 'CheckID') || name, name);
   if (serviceId !== '') return { serviceId, definition };
   throw new RegistryError(
     'not_found',
@@ -116,7 +125,7 @@ export function parseCheck(body: unknown): { readonly serviceId: string; readonl
 /** @throws RegistryError `validation_error` */
 export function parseCheckUpdate(body: unknown): { readonly status: CheckStatus; readonly output: string } {
   const fields = fieldsOfBody(body, known.checkUpdateFields);
-  return { status: statusIn(fields.text('Status')), output: fields.text('Output') };
+  return { status: parseStatus(fields.text('Status')), output: fields.text('Output') };
 }
 
 /** Adds checks to a service or a node. A check whose id exists replaces the earlier check and keeps its position. */
@@ -154,12 +163,12 @@ function tagsIn(fields: Fields): readonly string[] {
   return tags;
 }
 
-function statusIn(text: string): CheckStatus {
+function parseStatus(text: string): CheckStatus {
   if (text === 'passing' || text === 'warning' || text === 'critical') return text;
   throw invalid('Invalid check status. Status must be "passing", "warning" or "critical".');
 }
 
-export function metaIn(given: ConsulService['meta'], subject: string): ConsulService['meta'] {
+export function parseMeta(given: ConsulService['meta'], subject: string): ConsulService['meta'] {
   const entries = Object.entries(given);
   const isValid = ([key, value]: [string, string]) => /^(?!consul-)[\w-]{1,128}$/.test(key) && value.length <= 512;
   // The keys are sorted, so that equal registrations have the same JSON text.
@@ -169,7 +178,7 @@ export function metaIn(given: ConsulService['meta'], subject: string): ConsulSer
   );
 }
 
-function weightsIn(fields: Fields, areGiven: boolean): ConsulService['weights'] {
+function parseWeights(fields: Fields, areGiven: boolean): ConsulService['weights'] {
   if (!areGiven) return { passing: 1, warning: 1 };
   const weights = fields.object('Weights', known.weightsFields);
   if (weights.count('Passing') === 0) throw invalid('Invalid Weights. Passing must be at least 1.');
@@ -177,15 +186,19 @@ function weightsIn(fields: Fields, areGiven: boolean): ConsulService['weights'] 
 }
 
 /** @param outer has `Notes` and `Status`, which the catalog keeps outside the definition of the probe */
-export function checkIn(fields: Fields, id: string, name: string, outer = fields): CheckDefinition {
+export function parseCheckDefinition(fields: Fields, id: string, name: string, outer = fields): CheckDefinition {
   const unsupported = unsupportedChecks.find((field) => fields.has(field));
   if (unsupported) throw invalid(`Invalid check: ${unsupported} is not supported. Use HTTP, TCP, GRPC or TTL.`);
   const removal = fields.seconds('DeregisterCriticalServiceAfter');
-  const check = { ...probeIn(fields), id, remove_after: removal ? Math.max(removal, leastRemovalSeconds) : undefined };
-  return { check, name, notes: outer.text('Notes'), status: statusIn(outer.text('Status') || 'critical') };
+  const check = {
+    ...parseProbe(fields),
+    id,
+    remove_after: removal ? Math.max(removal, leastRemovalSeconds) : undefined,
+  };
+  return { check, name, notes: outer.text('Notes'), status: parseStatus(outer.text('Status') || 'critical') };
 }
 
-function probeIn(fields: Fields): CheckBody {
+function parseProbe(fields: Fields): CheckBody {
   const [ttl, every] = [fields.seconds('TTL'), fields.seconds('Interval')];
   const kind = (['HTTP', 'TCP', 'GRPC'] as const).find((field) => fields.has(field));
   if (every > 0 && ttl > 0) throw invalid('Invalid check: Interval and TTL cannot both be specified.');

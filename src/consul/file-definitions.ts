@@ -67,7 +67,7 @@ export function serviceBodyOf(written: Written, mistake: Mistake): ServiceBody {
 
 /** Returns the checks as they are written, in the order of the body's `Checks`. */
 export function checksOfService(service: Written, mistake: Mistake): readonly Written[] {
-  return objectsIn(service, 'check', mistake).filter((check) => Object.keys(check).length > 0);
+  return parseObjects(service, 'check', mistake).filter((check) => Object.keys(check).length > 0);
 }
 
 /** A file calls the id of a check `id`, and a request calls it `CheckID`. */
@@ -85,7 +85,7 @@ export function withCheck<T extends Pick<ServiceBody, 'body'>>(service: T, check
 }
 
 /** The objects below a key and below its plural. Consul reads the plural first, which decides the default ids of checks. */
-export function objectsIn(object: Written, key: 'service' | 'check', mistake: Mistake): readonly Written[] {
+export function parseObjects(object: Written, key: 'service' | 'check', mistake: Mistake): readonly Written[] {
   const values = [...listIn(object, `${key}s`), ...listIn(object, key)];
   if (values.every(isObject)) return values;
   const wrongKey = listIn(object, key).every(isObject) ? `${key}s` : key;

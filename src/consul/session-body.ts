@@ -71,7 +71,10 @@ function lockDelayIn(fields: Fields): number {
  * @param hasAgent whether the session's node has a host agent, without which `serfHealth` always passes
  * @throws RegistryError `validation_error` if a value is not allowed
  */
-export function termsOf({ name, ttl, lockDelayNs, behavior, checkIds }: SessionBody, hasAgent = false): SessionTerms {
+export function parseTerms(
+  { name, ttl, lockDelayNs, behavior, checkIds }: SessionBody,
+  hasAgent = false,
+): SessionTerms {
   if (behavior !== 'release' && behavior !== 'delete') {
     throw invalid(`Invalid Behavior setting ${JSON.stringify(behavior.slice(0, 40))}. Use "release" or "delete".`);
   }

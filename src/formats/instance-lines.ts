@@ -68,7 +68,7 @@ export function lineOf(instance: Instance, registrationJson = registrationToJson
 }
 
 /** Decodes an instance from a line, given without its newline. */
-export function instanceIn(text: string, known?: Registration): Instance {
+export function parseInstanceLine(text: string, known?: Registration): Instance {
   const tab = text.endsWith('}') ? text.lastIndexOf('\t') : -1;
   const line = tab < 0 ? text : text.slice(0, tab);
   const extras = tab < 0 ? undefined : parsed<Extras>(text.slice(tab + 1));

@@ -1,5 +1,5 @@
 import { BlockDecoder, BlockEncoder } from '../formats/instance-blocks.ts';
-import { instanceIn, lineOf } from '../formats/instance-lines.ts';
+import { lineOf, parseInstanceLine } from '../formats/instance-lines.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { textsOf } from '../registry/catalog/packed-registration.ts';
@@ -116,9 +116,9 @@ export function decodeEvents(text: string, names: readonly string[] = []): reado
       continue;
     }
     const [type, revision, atMs, kind, serviceSize, actor, reason] = JSON.parse(lines[at++] ?? '') as Own;
-    const instance = instanceIn(lines[at++] ?? '');
+    const instance = parseInstanceLine(lines[at++] ?? '');
     const known = kind === 'compact' ? instance.registration : undefined;
-    const previous = kind === 'none' ? null : kind === 'same' ? instance : instanceIn(lines[at++] ?? '', known);
+    const previous = kind === 'none' ? null : kind === 'same' ? instance : parseInstanceLine(lines[at++] ?? '', known);
     events.push({
       type,
       revision,

@@ -51,7 +51,7 @@ export function readOldData(directory: string): Promise<OldData | null> {
   return withDatabase(directory, async (database) => {
     await refuseIfShort(database, directory);
     if ((await database.keys({ limit: 1 }).all()).length === 0) return null;
-    const json = async <T>(key: string) => JSON.parse((await contentOf(database, key)).toString()) as T;
+    const json = async <T>(key: string) => JSON.parse((await readContent(database, key)).toString()) as T;
     const identity = await json<StorageIdentity>('identity');
     const { commitIndex } = await json<HardState>('hard-state');
     const record = await json<SnapshotRecord>('snapshot');
@@ -126,14 +126,14 @@ function readChunks(folder: string, record: SnapshotRecord): Promise<readonly Bu
   return withDatabase(folder, async (database) => {
     const chunks: Buffer[] = [];
     while (chunks.length < record.chunkCount) {
-      chunks.push(await contentOf(database, `chunk/${hex(record.staging, 8)}/${hex(chunks.length, 8)}`));
+      chunks.push(await readContent(database, `chunk/${hex(record.staging, 8)}/${hex(chunks.length, 8)}`));
     }
     if (chunks.reduce((whole, chunk) => checksum(chunk, whole), 0) === record.checksum) return chunks;
     throw new StorageDamagedError('the snapshot fails its checksum');
   });
 }
 
-async function contentOf(database: Database, key: string): Promise<Buffer> {
+async function readContent(database: Database, key: string): Promise<Buffer> {
   const value = await database.get(key);
   if (!value) throw new StorageDamagedError(`"${key}" is missing`);
   return unsealed(key, value);

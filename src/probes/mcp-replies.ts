@@ -66,9 +66,9 @@ export class SseReader {
   async replyTo(id: number, response: HttpResponse, maxLength: number): Promise<McpReply> {
     const isReply = ({ id: own, method }: McpFields) => own === id && method === undefined;
     // Some servers of the transport HTTP+SSE open their stream for a POST, too. No reply ever arrives on that stream.
-    const found = await this.find(({ event, data }) => event === 'endpoint' || isReply(objectIn(data)), maxLength);
+    const found = await this.find(({ event, data }) => event === 'endpoint' || isReply(parseObject(data)), maxLength);
     if (typeof found === 'string') return { response, isTooLarge: found === 'too-large' };
-    return replyOf(response, objectIn(found.data));
+    return replyOf(response, parseObject(found.data));
   }
 }
 
@@ -86,7 +86,7 @@ export async function jsonIn(response: HttpResponse, maxLength: number): Promise
     text += part;
     if (text.length > maxLength) return null;
   }
-  return objectIn(text);
+  return parseObject(text);
 }
 
 function replyOf(response: HttpResponse, { result, error }: McpFields): McpReply {
@@ -95,7 +95,7 @@ function replyOf(response: HttpResponse, { result, error }: McpFields): McpReply
   return { response, errorCode: Number.isSafeInteger(code) ? code : undefined };
 }
 
-function objectIn(text: string): McpFields {
+function parseObject(text: string): McpFields {
   try {
     return Object(JSON.parse(text));
   } catch {

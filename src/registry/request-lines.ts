@@ -142,12 +142,12 @@ function hasAt(chunk: Buffer, begin: number, part: Buffer): boolean {
 
 /** Parses and validates the whole request. @throws Error if it is damaged */
 export function checkRequest(request: RememberedRequest): void {
-  const { requestId, atLeaseMs } = requestIn(textOfRequest(request));
+  const { requestId, atLeaseMs } = parseRequestLine(textOfRequest(request));
   if (request instanceof RequestLine && (hashOfText(requestId) !== request.idHash || atLeaseMs !== request.atLeaseMs))
     throw new Error('The snapshot is damaged: a request has two ids or two times.');
 }
 
-export function requestIn(line: string): RememberedRequest {
+export function parseRequestLine(line: string): RememberedRequest {
   const { requestId, atLeaseMs, result } = parsed<RememberedRequest>(line);
   checkCounts(atLeaseMs);
   if (typeof requestId !== 'string' || typeof result !== 'object' || result === null) {

@@ -10,7 +10,7 @@ import { explainNoMajority } from './no-majority.ts';
  * What operators can ask of one member.
  * @param setListed adds this member to the instances of the service `manifest`, or removes it
  */
-export function operationsOf(
+export function createOperations(
   member: Member,
   options: MemberOptions,
   inviter: Inviter,

@@ -11,7 +11,7 @@ export const gatewayServiceName = 'manifest.v1.Gateway';
 
 /** @throws Error if the public proto files do not define the service */
 export function serviceOf(fullName: string): ServiceDefinition {
-  const methods = schema.lookupService(fullName).methodsArray.map(({ name }) => [name, methodOf(fullName, name)]);
+  const methods = schema.lookupService(fullName).methodsArray.map(({ name }) => [name, findMethod(fullName, name)]);
   return Object.fromEntries(methods);
 }
 
@@ -19,7 +19,7 @@ export function serviceOf(fullName: string): ServiceDefinition {
  * Returns the definition of a gRPC method. The type arguments are not checked against the schema.
  * @throws Error if the public proto files do not define the method
  */
-export function methodOf<Request, Response>(service: string, name: string): MethodDefinition<Request, Response> {
+export function findMethod<Request, Response>(service: string, name: string): MethodDefinition<Request, Response> {
   const method = schema.lookupService(service).methods[name];
   if (!method?.resolvedRequestType || !method.resolvedResponseType)
     throw new Error(`${service} has no method ${name}.`);

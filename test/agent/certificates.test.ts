@@ -5,7 +5,7 @@ import { createServer, get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { certificatesIn } from '../../src/client/environment-settings.ts';
+import { readCertificates } from '../../src/client/environment-settings.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { request } from '../../src/client/rest/requests.ts';
@@ -91,7 +91,7 @@ test('the reader of a CA file warns once a day in the last 30 days', () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   vi.useFakeTimers({ toFake: ['Date', 'performance'] });
   onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
-  const read = certificatesIn(file, '--ca');
+  const read = readCertificates(file, '--ca');
   const counts = [334, 2, 0.5, 0.5].map((days) => {
     vi.advanceTimersByTime(days * 86_400_000);
     read();

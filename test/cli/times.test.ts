@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
-import { timeMsOf } from '../../src/cli/options/points-in-time.ts';
+import { parseTimeMs } from '../../src/cli/options/points-in-time.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { localTime } from '../../src/cli/terminal/output.ts';
 import { durationSecondsOf } from '../../src/config/duration.ts';
@@ -169,17 +169,17 @@ describe('a point in time', () => {
     ['2026-01-02T04:00:00.250Z', '2026-01-02T04:00:00.250Z'],
   ])('%j is %s', (text, expected) => {
     vi.stubEnv('TZ', 'Europe/Berlin');
-    expect(timeMsOf(text, '--at', nowMs)).toBe(Date.parse(expected));
+    expect(parseTimeMs(text, '--at', nowMs)).toBe(Date.parse(expected));
   });
 
   it.each(['', 'lately', '2026-02-30', '2026-02-30T12:00:00Z', '25:00', '12:60', '99999d', 'today12:00'])(
     '%j is rejected with examples',
-    (text) => expect(() => timeMsOf(text, '--at', nowMs)).toThrow(/^--at must be a time such as .*yesterday/),
+    (text) => expect(() => parseTimeMs(text, '--at', nowMs)).toThrow(/^--at must be a time such as .*yesterday/),
   );
 
   it('is printed in a form that can be given back', () => {
     vi.stubEnv('TZ', 'Asia/Kolkata');
     expect(localTime(nowMs)).toBe('2026-03-30 04:00:00');
-    expect(timeMsOf(localTime(nowMs), '--at')).toBe(nowMs);
+    expect(parseTimeMs(localTime(nowMs), '--at')).toBe(nowMs);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { BlockDecoder, BlockEncoder } from '../../src/formats/instance-blocks.ts';
-import { instanceIn, lineOf } from '../../src/formats/instance-lines.ts';
+import { lineOf, parseInstanceLine } from '../../src/formats/instance-lines.ts';
 import type { Instance } from '../../src/model/machine.ts';
 import type { StoredMaintenance } from '../../src/model/maintenance.ts';
 import type { Registration } from '../../src/model/records.ts';
@@ -69,7 +69,7 @@ test('blocks and lines store every field of an instance', () => {
     listed('web', 'after', 4),
   ];
   expect(decoded(encoded(instances))).toEqual(instances);
-  expect(instances.map((instance) => instanceIn(lineOf(instance).slice(0, -1)))).toEqual(instances);
+  expect(instances.map((instance) => parseInstanceLine(lineOf(instance).slice(0, -1)))).toEqual(instances);
 });
 
 const plain = written(registration('web', 'a', { description: 'shared' }));

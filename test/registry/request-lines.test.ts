@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { defaultRegistryLimits, RequestMemory } from '../../src/registry/memories.ts';
 import {
   checkRequest,
+  parseRequestLine,
   type RememberedRequest,
-  requestIn,
   takeUnparsedRequests,
   textOfRequest,
 } from '../../src/registry/request-lines.ts';
@@ -11,7 +11,7 @@ import {
 function unparsedRequestIn(line: string): RememberedRequest {
   const taken: RememberedRequest[] = [];
   takeUnparsedRequests(Buffer.from(`{}\n${line}\n`), 3, taken, 1);
-  return taken[0] ?? requestIn(line);
+  return taken[0] ?? parseRequestLine(line);
 }
 
 const request = (requestId: string, atLeaseMs: number): RememberedRequest => ({

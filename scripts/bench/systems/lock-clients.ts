@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { Client, MethodDefinition, ServiceDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { methodOf } from '../../../src/wire/protocol.ts';
+import { findMethod } from '../../../src/wire/protocol.ts';
 import { callEtcd, callMethod } from './etcd-calls.ts';
 import type { SystemName } from './system.ts';
 
@@ -18,7 +18,7 @@ export type TakeLock = (name: string) => Promise<() => Promise<unknown>>;
 export const lockClients: Readonly<Record<SystemName, (client: Client) => Promise<TakeLock>>> = {
   manifest: async (client) => {
     const [claim, awaitClaim, release] = ['Claim', 'AwaitClaim', 'ReleaseClaim'].map((name) => {
-      const method = methodOf<object, Record<string, unknown>>('manifest.v1.Locks', name);
+      const method = findMethod<object, Record<string, unknown>>('manifest.v1.Locks', name);
       return (request: object) => callMethod(client, method, request, 2_000 * waitSeconds);
     }) as [Call, Call, Call];
     const isHeld = (response: Record<string, unknown>) =>

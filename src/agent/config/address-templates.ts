@@ -20,10 +20,10 @@ export function evaluateTemplates(text: string, machine: Machine): string {
 
 function evaluate(pipeline: string, machine: Machine): string {
   const [[source = '', ...args] = [], ...calls] = callsIn(pipeline);
-  let value = entryOf(sourcesOf(machine), source)(...args);
+  let value = lookUp(sourcesOf(machine), source)(...args);
   for (const [name = '', ...args] of calls) {
     if (typeof value === 'string') throw invalid(`"${name}" needs a list of interfaces before it`);
-    const step = entryOf(stepsOn(value, machine), name);
+    const step = lookUp(stepsOn(value, machine), name);
     if (step.length !== args.length) throw invalid(`the number of arguments of "${name}" must be ${step.length}`);
     value = step(...args);
   }
@@ -60,7 +60,7 @@ function sourcesOf(machine: Machine): Table<(...args: string[]) => Addresses | s
     GetPublicIPs: () => textOf(sorted(publics, 'type,size', machine)),
     GetInterfaceIP: (wanted) =>
       usableAddresses(withIdle, (name) => name === wanted)[0] ??
-      usableAddresses(withIdle, matcherOf(wanted))[0] ??
+      usableAddresses(withIdle, parseMatcher(wanted))[0] ??
       missing(`the address of the interface "${wanted}"`, machine),
     GetInterfaceIPs: (wanted) => textOf(sorted(all.filter(selectorOf('name', wanted)), 'type,size', machine)),
   };
@@ -68,7 +68,7 @@ function sourcesOf(machine: Machine): Table<(...args: string[]) => Addresses | s
 
 function stepsOn(list: Addresses, machine: Machine): Table<(...args: string[]) => Addresses | string> {
   const valuesOf = (attribute: string) => {
-    const field = entryOf({ address: 'address', name: 'interface' } as const, attribute.toLowerCase());
+    const field = lookUp({ address: 'address', name: 'interface' } as const, attribute.toLowerCase());
     return list.map((each) => each[field]);
   };
   return {
@@ -82,8 +82,8 @@ function stepsOn(list: Addresses, machine: Machine): Table<(...args: string[]) =
       const values = valuesOf(attribute);
       return list.filter((_, at) => values[at] !== values[at - 1]);
     },
-    limit: (count) => list.slice(0, integerOf(count)),
-    offset: (count) => list.slice(integerOf(count)),
+    limit: (count) => list.slice(0, parseInteger(count)),
+    offset: (count) => list.slice(parseInteger(count)),
     attr: (attribute) => valuesOf(attribute)[0] ?? '',
     join: (attribute, separator) => valuesOf(attribute).join(separator),
   };
@@ -116,18 +116,18 @@ const rfcs: Table<AddressTest> = {
 function selectorOf(by: string, wanted: string): (each: MachineAddress) => boolean {
   const choices = wanted.toLowerCase().split('|');
   const anyOf = (table: Table<AddressTest>) => (each: MachineAddress) =>
-    choices.map((choice) => entryOf(table, choice)).some((test) => test(each.address));
+    choices.map((choice) => lookUp(table, choice)).some((test) => test(each.address));
   const selectors: Table<(each: MachineAddress) => boolean> = {
-    name: (each) => matcherOf(wanted)(each.interface),
-    address: (each) => matcherOf(wanted)(each.address),
+    name: (each) => parseMatcher(wanted)(each.interface),
+    address: (each) => parseMatcher(wanted)(each.address),
     network: (each) => choices.some((network) => isWithin(each, network)),
-    size: (each) => choices.some((bits) => integerOf(bits) === each.prefixBits),
+    size: (each) => choices.some((bits) => parseInteger(bits) === each.prefixBits),
     type: anyOf(types),
     flag: anyOf(flags),
     flags: anyOf(flags),
     rfc: anyOf(rfcs),
   };
-  return entryOf(selectors, by.toLowerCase());
+  return lookUp(selectors, by.toLowerCase());
 }
 
 /** The network must contain the whole subnet of the address, as in Consul. */
@@ -146,13 +146,13 @@ function sorted(list: Addresses, keys: string, machine: Machine): Addresses {
     address: ({ address }) => isIP(address) + address.replace(/\w+/g, (part) => part.padStart(4, '0')),
   };
   return keys.split(',').reduceRight((before: Addresses, key) => {
-    const rank = entryOf(ranks, key.trim().toLowerCase().replace(/^[+-]/, ''));
+    const rank = lookUp(ranks, key.trim().toLowerCase().replace(/^[+-]/, ''));
     const sign = key.trim().startsWith('-') ? -1 : 1;
     return before.toSorted((a, b) => sign * (Number(rank(a) > rank(b)) - Number(rank(a) < rank(b))));
   }, list);
 }
 
-function matcherOf(pattern: string | undefined): (text: string) => boolean {
+function parseMatcher(pattern: string | undefined): (text: string) => boolean {
   if (!pattern) throw invalid('a name such as "eth0" is missing');
   try {
     const expression = new RegExp(pattern);
@@ -162,12 +162,12 @@ function matcherOf(pattern: string | undefined): (text: string) => boolean {
   }
 }
 
-function integerOf(text: string): number {
+function parseInteger(text: string): number {
   if (/^-?\d+$/.test(text)) return Number(text);
   throw invalid(`"${text}" is no whole number`);
 }
 
-function entryOf<T>(table: Table<T>, name: string): T {
+function lookUp<T>(table: Table<T>, name: string): T {
   if (Object.hasOwn(table, name)) return table[name] as T;
   throw new TemplateError(
     `has a template with "${name}", which the agent does not support. Write the address itself, or use one of these: ${Object.keys(table).join(', ')}.`,

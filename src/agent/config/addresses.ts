@@ -73,7 +73,7 @@ export function listenAddresses(
     : addresses.filter((each) => !addresses.includes('0.0.0.0') || each === '0.0.0.0' || isIP(each) === 6);
 }
 
-export function recursorsOf(settings: Settings, machine: Machine): AgentConfig['recursors'] {
+export function parseRecursors(settings: Settings, machine: Machine): AgentConfig['recursors'] {
   const recursors = settings.texts('recursors').map(([written, place]) => {
     const text = withoutTemplates(written, 'recursors', place, machine).trim();
     const [, host = '', port = '53'] = isIP(text)

@@ -1,11 +1,11 @@
-import { checkIn, parseService } from '../../consul/definitions.ts';
+import { parseCheckDefinition, parseService } from '../../consul/definitions.ts';
 import { Fields, invalid } from '../../consul/fields.ts';
 import {
   checkBodyOf,
   checksOfService,
   isObject,
   listIn,
-  objectsIn,
+  parseObjects,
   plain,
   type ServiceBody,
   serviceBodyOf,
@@ -55,8 +55,8 @@ export class Definitions {
   constructor(files: readonly ConfigFile[], allowsScripts: boolean) {
     this.#allowsScripts = allowsScripts;
     for (const file of files) {
-      for (const written of objectsIn(file.root, 'service', file.mistake)) this.#addService(file, written);
-      for (const written of objectsIn(file.root, 'check', file.mistake)) this.#addSeparateCheck(file, written);
+      for (const written of parseObjects(file.root, 'service', file.mistake)) this.#addService(file, written);
+      for (const written of parseObjects(file.root, 'check', file.mistake)) this.#addSeparateCheck(file, written);
     }
     for (const check of this.#separateChecks.values()) this.#attach(check);
     this.#refuseSharedCheckIds();
@@ -96,7 +96,7 @@ export class Definitions {
       ...place,
       id,
       name,
-      ...tokenIn(file, written),
+      ...parseToken(file, written),
       body: { ...plainBody, Checks: checks.map((check) => check.body) },
     });
     this.#checksOf.set(id, checks);
@@ -133,7 +133,7 @@ export class Definitions {
     const Name = textIn(written, 'name') || check.id;
     this.#noteReplacement('check', check.id, this.#separateChecks.get(check.id), check);
     const complete = { ...without(check.body, ['name']), Name, ...(ServiceID && { ServiceID }) };
-    this.#separateChecks.set(check.id, { ...check, ...tokenIn(file, written), body: complete });
+    this.#separateChecks.set(check.id, { ...check, ...parseToken(file, written), body: complete });
   }
 
   #checkOf(file: ConfigFile, written: Written, given: Written): Check {
@@ -240,7 +240,7 @@ function validCheckBody(given: Written): Written {
   }
   // The other fields of a script check have the same rules as those of a TCP check.
   const probed = Args.length > 0 ? { ...rest, TCP: 'localhost:1' } : rest;
-  const { type, target = '' } = checkIn(
+  const { type, target = '' } = parseCheckDefinition(
     new Fields(probed, standaloneCheckFields),
     fields.text('CheckID'),
     fields.text('Name'),
@@ -254,7 +254,7 @@ function validCheckBody(given: Written): Written {
   return Args.length > 0 ? { ...rest, Args } : rest;
 }
 
-export function tokenIn(file: ConfigFile, written: Written): { readonly token?: string } {
+export function parseToken(file: ConfigFile, written: Written): { readonly token?: string } {
   const token = valueIn(written, 'token') ?? '';
   if (typeof token !== 'string' || !isToken(token)) throw file.mistake(`token ${tokenRule}`, written, 'token');
   return token === '' ? {} : { token };

@@ -6,7 +6,7 @@ import type { Settings } from './settings.ts';
 /** RFC 2181 allows no higher TTL. */
 const maxTtlSeconds = 2 ** 31 - 1;
 
-export function domainOf(settings: Settings, name: 'domain' | 'alt_domain'): string | undefined {
+export function parseDomain(settings: Settings, name: 'domain' | 'alt_domain'): string | undefined {
   const text = settings.text(name);
   if (text === undefined || /^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text?.toLowerCase().replace(/\.$/, '');
   throw settings.error(name, `${name} must have a DNS name such as "consul".`);
@@ -26,15 +26,17 @@ export function dnsConfigOf(settings: Settings, warnings: Remark[]): DnsConfig {
   const nodeTtl = settings.text(ofNodes);
   const serviceTtls = settings
     .textMap(ofServices)
-    .map(([service, text, place]) => [service.toLowerCase(), ttlOf(`${ofServices}.${service}`, text, place)] as const);
+    .map(
+      ([service, text, place]) => [service.toLowerCase(), parseTtl(`${ofServices}.${service}`, text, place)] as const,
+    );
   return {
     onlyPassing: settings.flag('dns_config.only_passing'),
-    nodeTtl: nodeTtl ? ttlOf(ofNodes, nodeTtl, settings.placeOf(ofNodes)) : 0,
+    nodeTtl: nodeTtl ? parseTtl(ofNodes, nodeTtl, settings.placeOf(ofNodes)) : 0,
     serviceTtls: new Map(serviceTtls),
   };
 }
 
-function ttlOf(name: string, text: string, place: ConfigLocation): number {
+function parseTtl(name: string, text: string, place: ConfigLocation): number {
   const seconds = secondsOf(text);
   if (seconds === null) throw errorAt(place, `${name} must be a duration such as "10s".`);
   return Math.min(Math.floor(seconds), maxTtlSeconds);

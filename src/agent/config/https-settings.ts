@@ -17,7 +17,7 @@ type Https = Pick<AgentConfig, 'httpsAddresses' | 'httpsPort' | 'httpsError' | '
 export const noHttps: Https = { httpsAddresses: [], httpsPort: null, tls: null };
 
 /** While HTTP is on, an HTTPS port that cannot work is only reported. @throws ConfigError */
-export function httpsOf(
+export function parseHttps(
   settings: Settings,
   machine: Machine,
   hasHttp: boolean,
@@ -56,8 +56,8 @@ function readHttps(settings: Settings, machine: Machine, notSupported: Remark[],
   const tls: AgentTls = {
     cert: readAt(settings, cert, certificatesAt),
     key: readAt(settings, key, textAt),
-    ca: verifying && authoritiesOf(settings, verifying),
-    minVersion: minVersionOf(settings),
+    ca: verifying && parseAuthorities(settings, verifying),
+    minVersion: parseMinVersion(settings),
   };
   try {
     createSecureContext(tls);
@@ -86,13 +86,13 @@ function verifyingSetting(settings: Settings): ReadSetting | undefined {
   return names.find((each) => settings.flag(each));
 }
 
-function authoritiesOf(settings: Settings, verifying: ReadSetting): string {
+function parseAuthorities(settings: Settings, verifying: ReadSetting): string {
   const name = [spellingOf(settings, 'ca_file'), spellingOf(settings, 'ca_path')].find((each) => settings.text(each));
   if (name) return readAt(settings, name, certificatesAt);
   throw settings.error(verifying, `${verifying} needs the CA of the callers' certificates. Set ca_file or ca_path.`);
 }
 
-function minVersionOf(settings: Settings): AgentTls['minVersion'] {
+function parseMinVersion(settings: Settings): AgentTls['minVersion'] {
   const name = spellingOf(settings, 'tls_min_version');
   const version = settings.text(name) ?? 'TLS_AUTO';
   if (/^(TLS_AUTO|(tls1|TLSv1_)[0-3])$/.test(version)) return version.endsWith('3') ? 'TLSv1.3' : 'TLSv1.2';

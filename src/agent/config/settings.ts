@@ -66,7 +66,7 @@ export class Settings {
   /** Returns the entries of the blocks of all files, each with its place. */
   textMap(name: ReadSetting): readonly (readonly [key: string, value: string, ConfigLocation])[] {
     return (this.#values.get(name) ?? []).flatMap(({ value, place }) =>
-      blocksIn(name, { value, place }).flatMap((block) =>
+      parseBlocks(name, { value, place }).flatMap((block) =>
         Object.entries(block).map(([key, each]) => {
           if (isText(each)) return [key, each, place] as const;
           throw errorAt(place, `${name}.${key} must be a string. Put the value in double quotes.`);
@@ -104,7 +104,7 @@ export class Settings {
           `The key "${key}" has a dot. Write a block instead, such as ports { http = 8500 }.`,
         );
       if (settingBlocks.includes(name))
-        for (const block of blocksIn(name, setting)) this.#collect(file, block, `${name}.`);
+        for (const block of parseBlocks(name, setting)) this.#collect(file, block, `${name}.`);
       else if (this.#values.has(name)) this.#values.get(name)?.push(setting);
       else this.#values.set(name, [setting]);
     }
@@ -135,7 +135,7 @@ export class Settings {
 }
 
 /** HCL represents a block as a list of objects. */
-function blocksIn(name: string, { value, place }: Setting): readonly Written[] {
+function parseBlocks(name: string, { value, place }: Setting): readonly Written[] {
   const blocks = [value].flat();
   if (blocks.every(isObject)) return blocks;
   throw errorAt(place, `${name} must be a block in { }.`);

@@ -3,7 +3,7 @@ import { isObject, listIn, textIn, valueIn, type Written } from '../../consul/fi
 import { checkJson } from '../../model/validation/json-values.ts';
 import type { ConfiguredWatch, Remark } from './agent-config.ts';
 import type { ConfigFile } from './config-file.ts';
-import { located, tokenIn } from './definitions.ts';
+import { located, parseToken } from './definitions.ts';
 
 const commonFields = ['type', 'args', 'handler', 'handler_type', 'token', 'datacenter', 'stale'];
 
@@ -17,7 +17,7 @@ const fieldsOfType: Readonly<Record<ConfiguredWatch['type'], readonly string[]>>
 const unsupportedTypes = ['nodes', 'checks', 'event', 'connect_roots', 'connect_leaf', 'agent_service'];
 
 /** Returns the watches of a file that the agent can run, and adds the others to `notSupported`. @throws ConfigError */
-export function watchesIn(file: ConfigFile, notSupported: Remark[]): readonly ConfiguredWatch[] {
+export function parseWatches(file: ConfigFile, notSupported: Remark[]): readonly ConfiguredWatch[] {
   return listIn(file.root, 'watches').flatMap((written) => {
     if (!isObject(written)) throw file.mistake('watches must be a list of objects', file.root, 'watches');
     const [type, place] = [textIn(written, 'type'), file.placeOf(written)];
@@ -33,7 +33,13 @@ export function watchesIn(file: ConfigFile, notSupported: Remark[]): readonly Co
     return located(file, written, () => {
       checkJson(written);
       const fields = new Fields(written, [...commonFields, ...fieldsOfType[type]]);
-      return { ...place, type, path: pathOf(type, fields, written), args: argsOf(fields), ...tokenIn(file, written) };
+      return {
+        ...place,
+        type,
+        path: buildPath(type, fields, written),
+        args: parseArgs(fields),
+        ...parseToken(file, written),
+      };
     });
   });
 }
@@ -43,14 +49,14 @@ function isWatchType(type: string): type is ConfiguredWatch['type'] {
 }
 
 /** `handler` is the older form, which is a command for the shell. */
-function argsOf(fields: Fields): readonly string[] {
+function parseArgs(fields: Fields): readonly string[] {
   if (fields.has('handler') === fields.has('args')) {
     throw invalid('A watch needs either args or handler. Write args = ["PROGRAM", "ARGUMENT"].');
   }
   return fields.has('args') ? fields.texts('args') : ['/bin/sh', '-c', fields.text('handler')];
 }
 
-function pathOf(type: ConfiguredWatch['type'], fields: Fields, written: Written): string {
+function buildPath(type: ConfiguredWatch['type'], fields: Fields, written: Written): string {
   const required = (name: string) => {
     if (!fields.has(name)) throw invalid(`This watch needs the field ${name}.`);
     return fields

@@ -74,7 +74,7 @@ export function offeredPorts(container: Networked): number[] {
 export function placeOfPort(container: Networked, port: number, nodeAddress: string): ContainerAddress {
   const own = ownPlaceOf(container, port, nodeAddress);
   const label = labelOf(container, 'address');
-  const host = label && hostIn(label);
+  const host = label && parseHost(label);
   if (own.endpoint && isLoopback(own.endpoint.host) && !(host && isLoopback(host)))
     return { endpoint: null, rule: `port ${port} is published only on loopback` };
   const outside = bindingsOf(container, port).filter((bound) => !isLoopback(bound.host));
@@ -191,7 +191,7 @@ function addressIn(network: ContainerNetwork | null | undefined): string | undef
   return network?.IPAddress || network?.GlobalIPv6Address;
 }
 
-function hostIn({ key, value }: Label): string {
+function parseHost({ key, value }: Label): string {
   if (!anyAddresses.includes(value) && (isIP(value) !== 0 || /^\w[\w.-]{0,252}$/.test(value))) return value;
   throw wrongLabel(key, 'must be the IP address or the host name that callers use, without a port.');
 }

@@ -6,7 +6,7 @@ import { composeProjectLabel, type Networked } from './addresses.ts';
 import type { InspectedContainer } from './engine.ts';
 import { labelOf } from './labels.ts';
 import { registratorServices } from './registrator.ts';
-import { flagIn, itemsIn } from './wishes.ts';
+import { itemsIn, readFlag } from './wishes.ts';
 
 /** Returns the registered names of a service of Compose. @param key has the form `PROJECT/SERVICE` */
 export type NameLookup = (key: string) => readonly string[] | undefined;
@@ -114,7 +114,7 @@ export class ComposeNames {
 
   #namesIn(container: Networked): readonly string[] {
     const [ignore, service] = [labelOf(container, 'ignore'), labelOf(container, 'service')];
-    if (ignore && flagIn(ignore)) return [];
+    if (ignore && readFlag(ignore)) return [];
     if (service) return [service.value];
     return registratorServices(container, this.#readsVariables).map(({ name }) => name);
   }

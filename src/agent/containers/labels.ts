@@ -2,11 +2,11 @@
 
 import semver from 'semver';
 import { errorText } from '../../base/text/error-text.ts';
-import { metaIn } from '../../consul/definitions.ts';
+import { parseMeta } from '../../consul/definitions.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import type { InspectedContainer } from './engine.ts';
-import { itemsIn, type Label, portIn, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
+import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 
 export const labelPrefix = 'manifest.';
 
@@ -47,7 +47,7 @@ export function labelledPorts(container: Pick<InspectedContainer, 'Config'>): Wi
     const given = label.key.split('.')[2] ?? 'TCP';
     const type = mainTypes.find((each) => each.toLowerCase() === given.toLowerCase()) ?? given;
     if (ports.has(type)) throw wrongLabel(label.key, `names a second port for ${type}. Remove one of the labels.`);
-    ports.set(type, portIn(label));
+    ports.set(type, parsePort(label));
   }
   const rank = ({ type }: WishedPort) => [...mainTypes, type].indexOf(type);
   return [...ports].map(([type, port]) => ({ type, port })).sort((a, b) => rank(a) - rank(b));
@@ -87,7 +87,7 @@ const metaRules: ReadonlyMap<string, string> = new Map([
 export function metaEntry(name: string, { key, value }: Label): readonly [string, string] {
   if (name.startsWith('manifest_')) throw wrongLabel(key, 'sets a key that Manifest uses itself. Choose another key.');
   try {
-    metaIn({ [name]: value }, 'metadata');
+    parseMeta({ [name]: value }, 'metadata');
   } catch (error) {
     throw wrongLabel(key, `cannot be stored. ${errorText(error)}`);
   }

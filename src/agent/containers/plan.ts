@@ -28,7 +28,7 @@ import {
   registratorWish,
   settingsWithoutEffect,
 } from './registrator.ts';
-import { flagIn, type Label, nameIn, type Wish, type WishedCheck, wrongLabel } from './wishes.ts';
+import { type Label, readFlag, readName, type Wish, type WishedCheck, wrongLabel } from './wishes.ts';
 
 export interface PlanContext {
   readonly nodeAddress: string;
@@ -90,7 +90,7 @@ export function planOf(container: InspectedContainer, context: PlanContext): Con
 function planOrThrow(container: InspectedContainer, context: PlanContext): ContainerPlan {
   const { readsVariables = false } = context;
   const ignore = labelOf(container, 'ignore');
-  if (ignore && flagIn(ignore)) return { kind: 'skipped', reason: `it has the label ${ignore.key}` };
+  if (ignore && readFlag(ignore)) return { kind: 'skipped', reason: `it has the label ${ignore.key}` };
   if (!ignore && isOneOff(container)) return { kind: 'skipped', reason: '"compose run" has created it' };
   refuseUnknownLabels(container);
   const labels = registratorLabels(container, readsVariables);
@@ -124,7 +124,7 @@ function ownWish(service: Label, container: InspectedContainer): Wish {
     throw wrongLabel('manifest.port', `${problem}, such as ${offered[0]} or ${offered[1]}.`);
   }
   const ports = [...labelled, ...offered.map((port) => ({ type: 'TCP', port }))];
-  return { name: nameIn(service), idSuffix: '', ports, tags: [], meta: {}, checks: [] };
+  return { name: readName(service), idSuffix: '', ports, tags: [], meta: {}, checks: [] };
 }
 
 /** Decides the address of a service. A worker has none either, but that is no problem. */
@@ -174,7 +174,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
     ? []
     : composeDependencies(container, namesOf).filter((each) => each !== name);
   const checks = (hasEnded ? [] : wish.checks).map((check) =>
-    checkOf(check, main ? probeTargetOf(container, main.port, nodeAddress) : null),
+    planCheck(check, main ? probeTargetOf(container, main.port, nodeAddress) : null),
   );
   const body = {
     ID: id,
@@ -205,7 +205,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
   };
 }
 
-function checkOf(
+function planCheck(
   { label, scheme, interval = defaultInterval, timeout, skipsVerification }: WishedCheck,
   target: Endpoint | null,
 ): Body {

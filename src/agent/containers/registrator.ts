@@ -4,12 +4,12 @@ import { hasHostNetwork, type Networked, offeredPorts, protocolsOf, publishedPro
 import type { InspectedContainer } from './engine.ts';
 import { labelledPorts, labelOf, labelsOf, metaEntry, withSharedLabels } from './labels.ts';
 import {
-  durationIn,
   itemsIn,
   type Label,
   mentionOf,
-  nameIn,
-  portIn,
+  parseDuration,
+  parsePort,
+  readName,
   type Wish,
   type WishedCheck,
   wrongLabel,
@@ -63,7 +63,7 @@ export function registratorServices(container: Networked, readsVariables: boolea
   const offered = labelled[0] ? [labelled[0].port] : offeredPorts(container);
   const named = labels.flatMap((label) => {
     const value = /^SERVICE_(\d+)_NAME$/.exec(label.key)?.[1];
-    return value ? portIn({ ...label, value }) : [];
+    return value ? parsePort({ ...label, value }) : [];
   });
   const ports = [...new Set([...offered, ...named])].sort((a, b) => a - b);
   // Registrator counts each protocol of a published port, also on loopback. In the host's network, it counts EXPOSE.
@@ -77,7 +77,7 @@ export function registratorServices(container: Networked, readsVariables: boolea
     const name = settings.get('NAME');
     if (!name || settings.has('IGNORE')) return [];
     return forEachProtocol(container, {
-      name: hasSeveral && port && name.key === 'SERVICE_NAME' ? `${nameIn(name)}-${port}` : nameIn(name),
+      name: hasSeveral && port && name.key === 'SERVICE_NAME' ? `${readName(name)}-${port}` : readName(name),
       idSuffix: ports.length > 1 ? `:${port}` : '',
       ports: port === undefined || port === labelled[0]?.port ? labelled : [{ type: 'TCP', port }],
       settings,
@@ -114,7 +114,7 @@ export function registratorWish(
   container: InspectedContainer,
 ): RegistratorWish {
   const metadata = [...settings].filter(([key]) => !keyWithoutMetadata.test(key));
-  const { checks, keys } = labelOf(container, 'check.http') ? { checks: [], keys: [] } : checksOf(settings);
+  const { checks, keys } = labelOf(container, 'check.http') ? { checks: [], keys: [] } : parseChecks(settings);
   const tags = itemsIn(settings.get('TAGS')?.value);
   const wish = withSharedLabels(
     {
@@ -144,9 +144,9 @@ function isOn(label: Label | undefined): label is Label {
 }
 
 /** Also returns the keys of the settings that the checks use. */
-function checksOf(settings: Settings): { checks: WishedCheck[]; keys: string[] } {
-  const interval = durationIn(settings.get('CHECK_INTERVAL'));
-  const timeout = durationIn(settings.get('CHECK_TIMEOUT'));
+function parseChecks(settings: Settings): { checks: WishedCheck[]; keys: string[] } {
+  const interval = parseDuration(settings.get('CHECK_INTERVAL'));
+  const timeout = parseDuration(settings.get('CHECK_TIMEOUT'));
   for (const scheme of schemes) {
     const key = `CHECK_${scheme.toUpperCase()}`;
     const label = settings.get(key);

@@ -46,7 +46,7 @@ export class SocketEngine implements Engine {
 
   list(signal: AbortSignal): Promise<readonly ListedContainer[]> {
     return this.#read('/containers/json?all=1', signal, async (response) => {
-      const listed = await jsonOf(response);
+      const listed = await readJson(response);
       if (!Array.isArray(listed) || !listed.every(hasId)) throw notAnEngine();
       return listed.map(
         ({ Id, Names, Labels, State, Status }: ListedContainer) =>
@@ -61,7 +61,7 @@ export class SocketEngine implements Engine {
         response.destroy();
         return null;
       }
-      const container = (await jsonOf(response)) as InspectedContainer;
+      const container = (await readJson(response)) as InspectedContainer;
       if (!hasId(container) || typeof container.Name !== 'string' || !container.State) throw notAnEngine();
       return neededPartsOf(container, this.#options.readsVariables ?? false);
     });
@@ -138,7 +138,7 @@ function requireSuccess({ statusCode = 0 }: IncomingMessage): void {
   throw new Error(`It responded with status ${statusCode}. ${fix}`);
 }
 
-async function jsonOf(response: IncomingMessage): Promise<unknown> {
+async function readJson(response: IncomingMessage): Promise<unknown> {
   requireSuccess(response);
   const chunks: Buffer[] = [];
   let bytes = 0;

@@ -52,20 +52,20 @@ export function wrongLabel(labelOrKey: Label | string, problem: string): Error {
   return new Error(`The ${kindOf(label)} ${JSON.stringify(label.key.slice(0, maxShownCharacters))} ${problem}`);
 }
 
-export function portIn(label: Label): number {
+export function parsePort(label: Label): number {
   const { value } = label;
   if (/^[1-9]\d{0,4}$/.test(value) && Number(value) <= 65_535) return Number(value);
   throw wrongLabel(label, 'must name a port inside the container, from 1 to 65535.');
 }
 
-export function flagIn(label: Label): boolean {
+export function readFlag(label: Label): boolean {
   const { value } = label;
   if (/^(true|yes|1)$/i.test(value)) return true;
   if (/^(false|no|0)$/i.test(value)) return false;
   throw wrongLabel(label, 'must be true or false.');
 }
 
-export function durationIn(label: Label | undefined): string | undefined {
+export function parseDuration(label: Label | undefined): string | undefined {
   if (!label || secondsOf(label.value)) return label?.value;
   throw wrongLabel(label, 'must be a duration such as 10s.');
 }
@@ -75,7 +75,7 @@ export function itemsIn(text = ''): string[] {
   return text.split(/(?<!\\),/).flatMap((item) => item.replaceAll('\\,', ',').trim() || []);
 }
 
-export function nameIn(label: Label): string {
+export function readName(label: Label): string {
   const { value } = label;
   if (/^[a-z\d][\w.-]*$/i.test(value)) return value;
   throw wrongLabel(label, 'must be one name of letters, digits, "-", "_" and ".", such as web.');

@@ -14,7 +14,7 @@ import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from '
 import { ttlOfName } from './dns-ttl.ts';
 import { type Failover, OutageError } from './failover.ts';
 import { type AgentLimits, agentLimits } from './limits.ts';
-import { bearer, objectIn, type Reply } from './member-connection.ts';
+import { bearer, parseObject, type Reply } from './member-connection.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 import { type Recursor, recurse } from './recursors.ts';
 
@@ -173,7 +173,9 @@ export class DnsResolver {
     }
     if (reply.status === 200) return reply.body;
     const isTooOld = reply.status === 404;
-    this.#warn(isTooOld ? 'The member is a gateway, or runs an older release.' : String(objectIn(reply.body).message));
+    this.#warn(
+      isTooOld ? 'The member is a gateway, or runs an older release.' : String(parseObject(reply.body).message),
+    );
     return reply.status === 401 || reply.status === 403 ? 'REFUSED' : 'SERVFAIL';
   }
 

@@ -7,7 +7,7 @@ import { NoMemberError } from '../member-link.ts';
 import { ClientPartitions } from './client-partitions.ts';
 import { RequestLane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
-import { type MemberConnection, NoResponseError, type Outgoing, objectIn, type Reply } from './member-connection.ts';
+import { type MemberConnection, NoResponseError, type Outgoing, parseObject, type Reply } from './member-connection.ts';
 import type { MemberPool, MemberReadiness, PoolMember } from './member-pool.ts';
 
 /** How one request is sent. */
@@ -179,7 +179,7 @@ export class Failover {
 function failureIn({ status, headers, body }: Reply): NoResponseError | null {
   const outage = headers[outageHeader];
   if (outage === undefined && (status < 502 || status > 504)) return null;
-  const json = objectIn(body);
+  const json = parseObject(body);
   // A health report has the status 503 too, but it is the result that its caller has asked for.
   if (status === 503 && typeof json.status === 'string') return null;
   const text = outage === undefined ? String(json.message ?? `status ${status}`) : String(body);

@@ -8,7 +8,7 @@ import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { headerBytes } from '../forward/dns-messages.ts';
 import { withoutLeadership } from './no-leader.ts';
-import { type Answer, jsonIn, listsNames } from './questions.ts';
+import { type Answer, listsNames, readJson } from './questions.ts';
 
 export interface Part {
   /** Two versions of one part have the same key. */
@@ -25,7 +25,7 @@ interface DnsContent {
 
 export function partsOf(target: string, { status, body }: Answer): Part[] {
   if (target.startsWith(dnsQueryPath)) return dnsParts(body);
-  const json = status === 200 ? jsonIn(body) : undefined;
+  const json = status === 200 ? readJson(body) : undefined;
   if (!json) return [];
   if (!listsNames(target)) return [json].flat().map((content) => ({ content, ...identityOf(content) }));
   return Object.entries(json).map(([key, content]) => ({ key, content, isOf: ({ name }) => name === nativeName(key) }));
@@ -45,7 +45,7 @@ export function joined(target: string, old: Answer, kept: readonly Part[], fresh
   if (listsNames(target))
     return Buffer.from(JSON.stringify(Object.fromEntries(keys.map((key, at) => [key, list[at]]))));
   // Manifest's lookup returns a single instance without a list around it.
-  return Buffer.from(JSON.stringify(Array.isArray(jsonIn(old.body)) || list.length > 1 ? list : list[0]));
+  return Buffer.from(JSON.stringify(Array.isArray(readJson(old.body)) || list.length > 1 ? list : list[0]));
 }
 
 function identityOf(content: unknown): Omit<Part, 'content'> {

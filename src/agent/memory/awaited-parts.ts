@@ -15,7 +15,7 @@ import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { objectIn, type Reply } from '../forward/member-connection.ts';
+import { parseObject, type Reply } from '../forward/member-connection.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';
 import { serviceOf } from './known-service.ts';
 import { type Answer, provisional } from './questions.ts';
@@ -127,7 +127,7 @@ function lostOf(old: readonly Part[], fresh: readonly Part[]): Part[] {
 }
 
 function absentIn(reply: Reply | null): Absent {
-  const { changes }: Partial<HistoryPage> = reply?.status === 200 ? objectIn(reply.body) : {};
+  const { changes }: Partial<HistoryPage> = reply?.status === 200 ? parseObject(reply.body) : {};
   if (!changes) return null;
   const latest = new Map<string, PastChange>();
   for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);

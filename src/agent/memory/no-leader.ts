@@ -1,11 +1,11 @@
 /** Another instance may have been elected since a member gave an answer. So nothing that the agent remembers names a leader. */
 
 import { leaderLabel } from '../../model/selector/selector.ts';
-import { type Answer, jsonIn, provisional } from './questions.ts';
+import { type Answer, provisional, readJson } from './questions.ts';
 
 /** Returns the same object if the answer names no leader. */
 export function withoutLeader<T extends Answer>(answer: T): T {
-  const json = answer.body.includes(leaderLabel) ? jsonIn(answer.body) : undefined;
+  const json = answer.body.includes(leaderLabel) ? readJson(answer.body) : undefined;
   const text = JSON.stringify(withoutLeadership(json));
   return text === JSON.stringify(json) ? answer : provisional({ ...answer, body: Buffer.from(text) });
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import { hasAnswers } from '../forward/dns-messages.ts';
-import { objectIn } from '../forward/member-connection.ts';
+import { parseObject } from '../forward/member-connection.ts';
 
 /** A read whose response may be remembered. A DNS question is a read of the members' route for DNS. */
 export interface Question {
@@ -49,7 +49,7 @@ export function withOldResult(target: string, fresh: Answer, old: Answer): Answe
   const headers = { ...old.headers, ...fresh.headers };
   if (isEmpty(target, fresh)) return { ...old, headers };
   if (!listsNames(target)) return null;
-  const [names, oldNames] = [objectIn(fresh.body), objectIn(old.body)];
+  const [names, oldNames] = [parseObject(fresh.body), parseObject(old.body)];
   if (Object.keys(oldNames).every((name) => Object.hasOwn(names, name))) return null;
   return { ...old, headers, body: Buffer.from(JSON.stringify({ ...oldNames, ...names })) };
 }
@@ -59,7 +59,7 @@ export function listsNames(target: string): boolean {
 }
 
 /** Returns `undefined` if the body is no JSON. */
-export function jsonIn(body: Buffer): unknown {
+export function readJson(body: Buffer): unknown {
   try {
     return JSON.parse(String(body));
   } catch {

@@ -12,7 +12,7 @@ import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';
 import { programOrigin } from './origins.ts';
 import { nodeSlot } from './registrar.ts';
-import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
+import { type AgentRequest, type AgentResponse, flagOf, json, parseBody } from './requests.ts';
 import { drainsOf, toChecks, toHealth, toSelf, toService } from './views.ts';
 
 export interface AgentEndpoint {
@@ -57,7 +57,7 @@ export function writeEndpoints(host: Host): AgentEndpoint[] {
   return [
     write('service/register', async (request) => {
       const { token, query } = request;
-      const given = readService(bodyOf(request), programOrigin(token));
+      const given = readService(parseBody(request), programOrigin(token));
       const keepsChecks = !flagOf(query, 'replace-existing-checks');
       await host.change(token, given.service.id, (before) => before.withService(given, keepsChecks));
     }),
@@ -69,11 +69,11 @@ export function writeEndpoints(host: Host): AgentEndpoint[] {
     write('service/maintenance', maintain, 'service ID'),
     write('maintenance', (request) => maintain(request, nodeSlot)),
     write('check/register', async (request) => {
-      const check = readCheck(bodyOf(request), programOrigin(request.token));
+      const check = readCheck(parseBody(request), programOrigin(request.token));
       await host.change(request.token, check.serviceId, (before) => before.withCheck(check));
     }),
     write('check/deregister', removeCheck, 'check ID'),
-    report('update', (request) => parseCheckUpdate(bodyOf(request)) as CheckOutcome),
+    report('update', (request) => parseCheckUpdate(parseBody(request)) as CheckOutcome),
     ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
       report(path, ({ query }) => ({ status, output: query.get('note') ?? '' })),
     ),

@@ -44,7 +44,7 @@ export class MemberCalls {
   async send<T>(request: MemberRequest): Promise<T> {
     if (request.signal?.aborted) throw new NoMemberError('No member has responded in time.');
     const { status, body } = await this.#link.call(request);
-    const json = jsonIn(body);
+    const json = parseJson(body);
     if (status < 200 || status >= 300) {
       const { message = body.slice(0, 1_000).replace(/^Permission denied: /, '') } = Object(json);
       throw new RefusalError(status, String(message) || `A member has responded with HTTP ${status}.`);
@@ -67,7 +67,7 @@ export class MemberCalls {
   }
 }
 
-function jsonIn(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

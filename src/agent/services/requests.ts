@@ -27,7 +27,7 @@ export interface AgentResponse {
   readonly body: string;
 }
 
-export function bodyOf({ body }: AgentRequest): unknown {
+export function parseBody({ body }: AgentRequest): unknown {
   try {
     return JSON.parse(body.toString().replace(/^\ufeff/, ''));
   } catch {

@@ -100,7 +100,7 @@ export class DiskStore implements Store {
   async peek(): Promise<Opened | null> {
     try {
       await this.#identify();
-      const content = contentOf(await readFile(this.#path, 'utf8'));
+      const content = parseContent(await readFile(this.#path, 'utf8'));
       return content?.format === format ? { saved: content.saved, ...this.#compare(content.boot) } : null;
     } catch {
       return null;
@@ -119,7 +119,7 @@ export class DiskStore implements Store {
       throw error;
     });
     if (text === null) return null;
-    const content = contentOf(text);
+    const content = parseContent(text);
     if (!content) {
       const aside = `${this.#path}.damaged`;
       await rename(this.#path, aside);
@@ -190,7 +190,7 @@ function checksumOf(text: string): string {
 }
 
 /** Returns `null` if the text is not what `save` has written. */
-function contentOf(text: string): { readonly format: number; readonly boot: Boot; readonly saved: Saved } | null {
+function parseContent(text: string): { readonly format: number; readonly boot: Boot; readonly saved: Saved } | null {
   try {
     const { sha256, content } = JSON.parse(text);
     return sha256 === checksumOf(JSON.stringify(content)) ? content : null;

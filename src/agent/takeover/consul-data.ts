@@ -67,14 +67,14 @@ async function readFolder<T>(
   for (const file of names.sort().map((name) => join(folder, name))) {
     const text = await readFile(file, 'utf8').catch((error) => unreadable(file, error));
     if (text === null) continue;
-    const value = read(objectIn(text), file);
+    const value = read(parseObject(text), file);
     if (value) found.push(value);
     else onSkipped(file, 'The file is damaged.');
   }
   return found;
 }
 
-function objectIn(text: string): Body {
+function parseObject(text: string): Body {
   try {
     const value: unknown = JSON.parse(text);
     return isObject(value) ? value : {};

@@ -4,7 +4,7 @@ import { shortLine } from '../../base/text/printable.ts';
  * Returns the issuer that a token claims, without verification. For a JWT-SVID without an issuer, this is its trust domain.
  * The result is `null` if the token is not a JWT or names no issuer.
  */
-export function claimedIssuerOf(token: string): string | null {
+export function parseClaimedIssuer(token: string): string | null {
   const [, payload = '', ...signature] = token.split('.', 4);
   if (signature.length !== 1) return null;
   try {
@@ -22,7 +22,7 @@ export function claimedIssuerOf(token: string): string | null {
  * @returns `null` unless the token is a JWT that names an issuer
  */
 export function unknownIssuerText(token: string | null): string | null {
-  const issuer = claimedIssuerOf(token ?? '');
+  const issuer = parseClaimedIssuer(token ?? '');
   if (issuer === null) return null;
   return `The token is a JWT of the issuer "${shortLine(issuer, 200)}", which is not in jwt-issuers. Add a rule with exactly this issuer, or use another token.`;
 }

@@ -86,20 +86,20 @@ export class Credentials {
     const hash = hashOf(token);
     if (this.#writerHashes.includes(hash)) return writer;
     if (operator?.clusterSecrets && adminHashesOf(operator.clusterSecrets).includes(hash)) return admin;
-    if (tokens && token.startsWith(tokenPrefix)) return storedOwnerOf(token, hash, tokens);
+    if (tokens && token.startsWith(tokenPrefix)) return findStoredOwner(token, hash, tokens);
     return issuers?.identify(token) ?? this.#anonymous;
   }
 }
 
-function storedOwnerOf(token: string, hash: string, tokens: TokenService): Eventually<Identity> {
+function findStoredOwner(token: string, hash: string, tokens: TokenService): Eventually<Identity> {
   const stored = tokens.find(hash);
-  if (stored) return identityOf(stored);
+  if (stored) return resolveIdentity(stored);
   if (!hasChecksum(token)) throw new RegistryError('unauthorized', 'The token is damaged. Copy all of it again.');
   // Another member can have created it a moment ago.
-  return tokens.catchUp().then(() => identityOf(tokens.find(hash)));
+  return tokens.catchUp().then(() => resolveIdentity(tokens.find(hash)));
 }
 
-function identityOf(stored: StoredToken | undefined): Identity {
+function resolveIdentity(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
   const { name, expiresAtMs, hash, updates } = stored;
   return { kind: 'token', name, ...rightsOf(stored), expiresAtMs, hash, updates };

@@ -13,7 +13,7 @@ import { creatorOf, type Identity } from './identity.ts';
 const maxForwardedCharacters = 4 * 1024;
 
 /** @throws RegistryError `validation_error` for characters that a gateway could not send to a member in gRPC metadata */
-export function idempotencyKeyOf(caller: Caller): string | undefined {
+export function parseIdempotencyKey(caller: Caller): string | undefined {
   const key = caller.header(idempotencyKeyHeader) || undefined;
   if (key === undefined || /^[ -~]*$/.test(key)) return key;
   throw new RegistryError(

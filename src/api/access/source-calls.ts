@@ -8,7 +8,7 @@ import { parseSourceChange, withoutRefused } from '../../model/validation/source
 import type { Permissions, Services } from '../operation-context.ts';
 import { environmentsOf, environmentsOfAnyService } from './grants.ts';
 
-export function sourcesOf({ sources }: Services): SourceService {
+export function requireSources({ sources }: Services): SourceService {
   if (sources) return sources;
   throw new RegistryError('not_found', 'This process serves no sources. Send the request to a member.');
 }
@@ -26,7 +26,7 @@ export async function changeSource(
   const { change, refused: invalid } = parseSourceChange(input);
   const refused = [...invalid];
   const put = withoutRefused(change.put, (each) => allowed(each, services, caller), refused);
-  const sources = sourcesOf(services);
+  const sources = requireSources(services);
   const apply = sources.applyChange ?? sources.change;
   const result = await apply.call(sources, { ...change, put }, withinRights(options, caller));
   return { ...result, refused: [...refused, ...result.refused] };
@@ -38,7 +38,7 @@ export function openSource(
   options: ServedOptions,
   caller: Permissions,
 ): ReturnType<SourceService['open']> {
-  return sourcesOf(services).open(input, withinRights(options, caller));
+  return requireSources(services).open(input, withinRights(options, caller));
 }
 
 export function deleteSource(
@@ -47,7 +47,7 @@ export function deleteSource(
   options: ServedOptions,
   caller: Permissions,
 ): ReturnType<SourceService['delete']> {
-  return sourcesOf(services).delete(input, withinRights(options, caller));
+  return requireSources(services).delete(input, withinRights(options, caller));
 }
 
 /** A source has instances of many services, so its writes may touch each environment that the caller has for any. */

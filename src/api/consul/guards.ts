@@ -7,7 +7,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { agentOf, valuesOf } from './requests.ts';
+import { resolveAgent, valuesOf } from './requests.ts';
 
 const namespaceParameters = ['ns', 'namespace', 'partition'];
 const peerParameters = ['peer', 'sameness-group'];
@@ -45,7 +45,7 @@ const countView: ListingView<number> = {
 /** An id such as `tcp://db` is no mistake if a service or a check of the caller has exactly that id. */
 async function requireId(request: RestRequest, options: CompatOptions, kind: IdKind): Promise<void> {
   const { '*': id = '' } = request.params as Readonly<Record<string, string | undefined>>;
-  const scope = { of: 'agent', key: consulKey(agentOf(request, options), kind, id) } as const;
+  const scope = { of: 'agent', key: consulKey(resolveAgent(request, options), kind, id) } as const;
   const { value } = await request.call.run(operations.listing, { scope, view: countView });
   if (value === 0) throw unnormalizedPath();
 }

@@ -9,7 +9,7 @@ import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { askedDatacenter } from './regions.ts';
-import { agentOf } from './requests.ts';
+import { resolveAgent } from './requests.ts';
 
 export interface OwnNode extends ShownNode {
   /** The agent whose services the node has. It is empty if ids are unique in the whole cluster. */
@@ -28,7 +28,7 @@ export async function ownNodeOf(
     ? { id: options.nodeId }
     : (await request.call.run(operations.status, undefined)).members.find(isNamed);
   if (!member) return undefined;
-  const agent = agentOf(request, options);
+  const agent = resolveAgent(request, options);
   // The services that were registered from loopback have their member as their agent.
   const isLocal = agent === options.nodeId;
   const address = isLocal || agent === '' ? request.call.source.address : agent;

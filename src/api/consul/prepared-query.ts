@@ -37,7 +37,7 @@ function parseQuery(text: string, isLabel = isReserved): Query {
 /** Returns the body of the response to `GET query/SERVICE/execute`. */
 export async function executeQuery(request: RestRequest, reply: RestReply, options: CompatOptions): Promise<Buffer> {
   const text = restOfPath(request, 'query name');
-  const limit = limitOf(request);
+  const limit = parseLimit(request);
   // Many clients send their own datacenter with every request, so only the name of a peer region turns the failover off.
   const asked = askedDatacenter(request, options);
   const named = asked !== undefined && isPeerRegion(asked) ? asked : undefined;
@@ -70,7 +70,7 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
 }
 
 /** The value 0 means no limit, as in Consul. @throws RegistryError `invalid_parameter` */
-function limitOf(request: RestRequest): number | undefined {
+function parseLimit(request: RestRequest): number | undefined {
   const [text = ''] = valuesOf(request, 'limit');
   if (/^\d*$/.test(text)) return Number(text) || undefined;
   throw new RegistryError('invalid_parameter', 'Bad limit. Use a whole number, or 0 for all instances.');

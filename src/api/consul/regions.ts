@@ -7,7 +7,7 @@ import { isPeerRegion, listedDatacenter } from '../../model/regions/listed-regio
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { freshnessOf, setIndexHeaders, valuesOf } from './requests.ts';
+import { parseFreshness, setIndexHeaders, valuesOf } from './requests.ts';
 import type { Built } from './views.ts';
 
 /** Returns the regions that the parameter `dc` asks for, as the `datacenter` of a `ListingScope`. */
@@ -31,7 +31,7 @@ export function readListing<T>(
   view: ListingView<Built<T>>,
 ): Eventually<Built<T>> {
   // As in Consul, the lists below `agent/` ignore `dc`, `index` and `wait`.
-  const [freshness, asked] = scope.of === 'agent' ? [] : [freshnessOf(request), scope.datacenter];
+  const [freshness, asked] = scope.of === 'agent' ? [] : [parseFreshness(request), scope.datacenter];
   return andThen(request.call.run(operations.listing, { scope, view }, freshness), (listing) => {
     const { value } = listing as Listing<Built<T>>;
     const isNamed = asked !== undefined && isPeerRegion(asked);

@@ -45,15 +45,15 @@ export function refuseOtherDatacenter(request: RestRequest, datacenter: string):
 /** Reads the parameters of a read of keys or sessions, which are not copied between regions. @throws RegistryError */
 export function localFreshnessOf(request: RestRequest, datacenter: string): Freshness {
   refuseOtherDatacenter(request, datacenter);
-  return freshnessOf(request);
+  return parseFreshness(request);
 }
 
 /** Reads the parameters `stale`, `index` and `wait`. @throws RegistryError */
-export function freshnessOf(request: RestRequest): Freshness {
+export function parseFreshness(request: RestRequest): Freshness {
   const [[index], [wait]] = [valuesOf(request, 'index'), valuesOf(request, 'wait')];
   const seconds = wait ? secondsOf(wait) : 0;
   if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
-  const after = indexIn(index || '0');
+  const after = parseIndex(index || '0');
   const waitMs = waitMsOf(seconds);
   return {
     consistency: consistencyOf(request),
@@ -66,7 +66,7 @@ export function consistencyOf(request: RestRequest): Freshness['consistency'] {
 }
 
 /** @returns 0 if the query must not block. @throws RegistryError `invalid_parameter` */
-function indexIn(text: string): number {
+function parseIndex(text: string): number {
   if (/^\d{1,20}$/.test(text)) return Number(text);
   // Earlier releases had indexes of 15 digits, which Lua rounds to 1.7985204147219e+14. After an error, APISIX would repeat
   // that index for ever. After a response, it continues with the new index. An unescaped "+" arrives as a space.
@@ -97,7 +97,7 @@ export function setContactHeaders(reply: RestReply, lastContactMs: number, copyA
 }
 
 /** Returns the node whose host agent has sent the request, or `undefined` if no host agent has. */
-export function hostedNodeOf(request: RestRequest): string | undefined {
+export function parseHostedNode(request: RestRequest): string | undefined {
   const [node] = valuesOf(request, hostedParameter);
   if (node === undefined || nodeNames.pattern.test(node)) return node;
   throw new RegistryError('invalid_parameter', `Invalid value for ?${hostedParameter}. Use the name of a node.`);
@@ -107,8 +107,8 @@ export function hostedNodeOf(request: RestRequest): string | undefined {
  * Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback.
  * A host agent and the token of a node have the ids of their node in any cluster.
  */
-export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
-  const node = hostedNodeOf(request);
+export function resolveAgent(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
+  const node = parseHostedNode(request);
   if (node !== undefined) return node;
   const [named] = valuesOf(request, 'agent');
   const { node: ofToken } = request.call.identity;

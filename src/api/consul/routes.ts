@@ -24,7 +24,7 @@ import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import { agentOf, flagOf, hostedNodeOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
+import { flagOf, parseHostedNode, prepare, resolveAgent, restOfPath, sendError, valuesOf } from './requests.ts';
 import { type ConsulSelection, type Form, forms, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -154,7 +154,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const isNearest = asked === nearestDatacenter || undefined;
     const [named] = valuesOf(request, 'near');
     const near = named === '_agent' ? request.call.source.address : named?.toLowerCase();
-    const isForHostAgent = (scope.of === 'agent' && hostedNodeOf(request) !== undefined) || undefined;
+    const isForHostAgent = (scope.of === 'agent' && parseHostedNode(request) !== undefined) || undefined;
     const view = viewOf(form, { datacenter, isNearest, isForHostAgent, near, filter, nodeMeta, ...own });
     const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
     return andThen(readListing(request, reply, options, inRegions, view), ({ body }) => body);
@@ -183,7 +183,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     });
   const ofAgent = (request: RestRequest, id?: string): ListingScope => ({
     of: 'agent',
-    key: consulKey(agentOf(request, options), id === undefined ? undefined : 'service', id),
+    key: consulKey(resolveAgent(request, options), id === undefined ? undefined : 'service', id),
   });
   // Reads of events and prepared queries are always empty. They block nevertheless, or a client would repeat them without a pause.
   const nothing = (request: RestRequest, reply: RestReply) =>
@@ -231,7 +231,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
     inputOf: (request: RestRequest, agent: string) => Omit<In, 'agent'>,
   ) =>
     route('PUT', `/agent/${path}`, operation, async (request, reply) => {
-      const agent = agentOf(request, options);
+      const agent = resolveAgent(request, options);
       await request.call.run(operation, { ...inputOf(request, agent), agent } as In);
       reply.send();
     });
@@ -333,7 +333,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
         },
         Meta: {},
         // Consul has no such field. It tells a caller whose ids it uses, and which address its services get by default.
-        Manifest: { Agent: agentOf(request, options), Address: request.call.source.address },
+        Manifest: { Agent: resolveAgent(request, options), Address: request.call.source.address },
       };
     }),
   ];

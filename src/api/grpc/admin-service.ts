@@ -37,7 +37,7 @@ function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) =
  * field too, and such a member creates a token that can only read, instead of one for all environments.
  * @throws RegistryError `validation_error`
  */
-function tokenRequestOf(request: AdminRequest): object {
+function parseTokenRequest(request: AdminRequest): object {
   const { name, admin, backup, write = [], environments = [], write_in_environments: limited = [] } = request;
   const lists = { read_keys: request.read_keys, write_keys: request.write_keys, sources: request.sources };
   const common = {
@@ -80,7 +80,7 @@ export const adminMethods: Translations = {
     await call.run(undo ? operations.undrainMember : operations.drainMember, member);
     return {};
   }),
-  CreateToken: method(operations.createToken, tokenRequestOf),
+  CreateToken: method(operations.createToken, parseTokenRequest),
   ListTokens: method(operations.tokens, () => {}),
   DeleteToken: method(operations.deleteToken, ({ name = '' }) => name),
   GetTokenHistory: method(operations.tokenChanges, () => {}),

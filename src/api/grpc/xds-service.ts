@@ -30,7 +30,7 @@ export function xdsMethods(pipeline: Pipeline): Methods {
   const translation = {
     operation: operations.describe,
     serve: (exchange: Exchange) =>
-      serveXds(transportOf(exchange), shared).catch((error: unknown) => {
+      serveXds(createTransport(exchange), shared).catch((error: unknown) => {
         // A stock client would repeat its request on the same connection for ever, although other members have room.
         if (isRefusal(error)) exchange.stream.client.sendAway();
         throw error;
@@ -42,7 +42,7 @@ export function xdsMethods(pipeline: Pipeline): Methods {
 /** Returns whether the member cannot serve the client for now, for example because it has no room for the stream. */
 const isRefusal = (error: unknown): boolean => error instanceof RegistryError && error.retryAfterSeconds !== undefined;
 
-function transportOf(exchange: Exchange): XdsTransport {
+function createTransport(exchange: Exchange): XdsTransport {
   const { call, stream } = exchange;
   // `next` would report a thrown error as UNKNOWN, without its message.
   const decode = (message: Buffer) => {

@@ -135,7 +135,7 @@ export function freshnessOf(request: RestRequest): Freshness {
  * also be query parameters, because proxies may drop the body of a DELETE request (RFC 9110, 9.3.5).
  * @throws RegistryError `validation_error` or `invalid_parameter`
  */
-export function targetOf(request: RestRequest): Record<string, unknown> {
+export function parseTarget(request: RestRequest): Record<string, unknown> {
   const lease_id = optional(queryOf(request), 'lease_id', leaseId);
   const name = pathParameter(request, 'name');
   const id = pathParameter(request, 'id');

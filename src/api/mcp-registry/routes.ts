@@ -34,12 +34,12 @@ const cursor = z
 export const mcpRegistryRoutes: readonly ServedRoute[] = [
   read('/servers', listServers),
   read('/servers/{name}/versions', async (request) => {
-    const newestFirst = (await versionsOf(request)).sort((a, b) => b.lease_id - a.lease_id);
+    const newestFirst = (await readVersions(request)).sort((a, b) => b.lease_id - a.lease_id);
     return listOf(newestFirst.slice(0, maxLimit));
   }),
   read(versionPath, async (request) => {
     const { version } = request.params as { readonly version: string };
-    const server = (await versionsOf(request)).find((each) => hasVersion(each, version));
+    const server = (await readVersions(request)).find((each) => hasVersion(each, version));
     if (server) return responseOf(server);
     throw new RegistryError('not_found', 'Server version not found. No instance of it is up. Use "latest".');
   }),
@@ -73,7 +73,7 @@ async function listServers(request: RestRequest): Promise<object> {
   return listOf(page);
 }
 
-async function versionsOf(request: RestRequest): Promise<Server[]> {
+async function readVersions(request: RestRequest): Promise<Server[]> {
   const name = pathParameter(request, 'name');
   const service = name.slice(namePrefix.length);
   if (!name.startsWith(namePrefix) || !serviceName.safeParse(service).success) {

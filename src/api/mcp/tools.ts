@@ -134,7 +134,7 @@ export const tools: readonly AgentTool[] = [
     'Explains the current or latest outage of a service from the history: when it began, its recorded cause, what changed shortly before and who changed it, and which services were affected. Also says which instance leads, and why.',
     { service, at: ageOrTime, environment },
     async (reader, { at, ...query }) => {
-      const { value } = await reader.run(operations.why, { ...query, at: at && timeOf('at', at) });
+      const { value } = await reader.run(operations.why, { ...query, at: at && parseTime('at', at) });
       return explanationOf(value);
     },
   ),
@@ -183,7 +183,7 @@ export const tools: readonly AgentTool[] = [
     },
     async (reader, { since, service: name, before, datacenter }) => {
       const query = {
-        since: since && timeOf('since', since),
+        since: since && parseTime('since', since),
         services: name ? [name] : undefined,
         datacenter,
         before: before || undefined,
@@ -292,7 +292,7 @@ async function readDependencies(reader: McpReader, name: string): Promise<ToolOu
 }
 
 /** Converts an age, a date or a time into a time in the format of RFC 3339. */
-function timeOf(argument: string, text: string): string {
+function parseTime(argument: string, text: string): string {
   const time = [text, `${text}T00:00:00Z`].find((each) => querySchemas.since.safeParse(each).success);
   if (time) return time;
   const seconds = secondsOf(text.replace(/^(\d{1,6})d/, (_, days) => `${24 * days}h`));

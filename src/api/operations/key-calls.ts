@@ -30,7 +30,7 @@ export async function readKeys(
 ): Promise<VisibleKeys> {
   // A query outside of the caller's prefixes is not run. Its index and `isFiltered` would reveal which keys exist.
   const isInReach = canFindAny(identity, query);
-  const found = await keysOf(services).read(isInReach ? query : nothing, options);
+  const found = await requireKeys(services).read(isInReach ? query : nothing, options);
   const entries = mayReadKey(identity, query.key)
     ? found.entries
     : found.entries.filter(({ key }) => mayReadKey(identity, key));
@@ -64,7 +64,7 @@ export async function transact(
   if (steps.length === 0) return { isApplied: true, entries: [] };
   const run = async () => {
     await authorizeLocks(services, steps, options, caller);
-    return keysOf(services).transact(steps, options);
+    return requireKeys(services).transact(steps, options);
   };
   const folders = steps.filter(({ verb }) => verb === 'delete-tree').map(({ key }) => key || '(all keys)');
   return folders.length === 0 ? run() : deletingFolders(folders, caller, run);
@@ -94,7 +94,7 @@ export function memoryOfSteps(steps: readonly KeyOperation[]): number {
   return 3 * steps.reduce((sum, step) => sum + bytesOf(step), 0);
 }
 
-function keysOf({ compat }: Services): KeyService {
+function requireKeys({ compat }: Services): KeyService {
   if (compat) return compat.keys;
   throw new RegistryError('not_found', 'A gateway has no keys. Send the request to a member.');
 }

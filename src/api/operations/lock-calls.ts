@@ -5,7 +5,7 @@ import { nameIn } from '../access/grants.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { stopping } from '../stopping.ts';
 
-export function locksOf({ locks }: Services): LockService {
+export function requireLocks({ locks }: Services): LockService {
   if (locks) return locks;
   throw new RegistryError('not_found', 'This process serves no locks. Send the request to a member.');
 }
@@ -25,7 +25,7 @@ export async function awaitClaim(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<ClaimRecord> {
-  const [outcome] = await Promise.allSettled([locksOf(services).awaitClaim(request, options)]);
+  const [outcome] = await Promise.allSettled([requireLocks(services).awaitClaim(request, options)]);
   caller.requireValidToken();
   if (options.signal?.aborted) throw stopping();
   if (outcome.status === 'rejected') throw outcome.reason;

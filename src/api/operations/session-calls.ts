@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { nodeView } from '../../consul/node-view.ts';
-import { type SessionBody, termsOf } from '../../consul/session-body.ts';
+import { parseTerms, type SessionBody } from '../../consul/session-body.ts';
 import { crossingToSession, outsideNode } from '../../model/access/node-limits.ts';
 import { type CompatService, consulKey } from '../../model/compat.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
@@ -34,14 +34,14 @@ export async function createSession(
   options: ServedOptions,
   { identity }: Permissions,
 ): Promise<Session> {
-  const { service, sessions, nodeId } = compatOf(services);
+  const { service, sessions, nodeId } = requireCompat(services);
   const asked = input.node || (input.isOfHostAgent ? input.agent : '');
   // `agent/self` of this member tells its callers this name, although they do not run where a node of that name is.
   const meansMember = asked === '' || (!input.isOfHostAgent && asked.toLowerCase() === nodeId.toLowerCase());
   const named = (meansMember && identity.node) || asked;
   const host = meansMember && !identity.node ? undefined : await findNode(service, named, options);
   if (host && named.toLowerCase() === input.agent.toLowerCase()) refuseSessionOfRival(named, host, input.claim);
-  const terms = termsOf(input, host !== undefined);
+  const terms = parseTerms(input, host !== undefined);
   const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
   if (host) return sessions.create({ ...own, ...(await boundToNode(service, host, input.checkIds, options)) }, options);
   // A host agent whose node is not registered must get no session that would outlive its machine.
@@ -78,7 +78,7 @@ async function boundToNode(
 /** A client learns the name of its node from `agent/self` of any member, or from the catalog. */
 async function requireNode(services: Services, node: string, options: ServedOptions): Promise<void> {
   const name = node.toLowerCase();
-  const { value } = await compatOf(services).service.listing({ of: 'registrations' }, nodeView(name), options);
+  const { value } = await requireCompat(services).service.listing({ of: 'registrations' }, nodeView(name), options);
   if (value.length > 0) return;
   const { members } = await services.cluster.status(options);
   if (members.some(({ id }) => id.toLowerCase() === name)) return;
@@ -116,7 +116,7 @@ export function renewSession(
     if (crossing) throw outsideNode(options.onNode, crossing);
     guardFor(caller, 'renew')(session, heldKeys);
   };
-  return compatOf(services).sessions.renew(id, guard, options);
+  return requireCompat(services).sessions.renew(id, guard, options);
 }
 
 export function destroySession(
@@ -125,7 +125,7 @@ export function destroySession(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<void> {
-  return compatOf(services).sessions.destroy(id, guardFor(caller, 'destroy'), options);
+  return requireCompat(services).sessions.destroy(id, guardFor(caller, 'destroy'), options);
 }
 
 /** A list omits the sessions of other tokens, unless the caller could also find their ids in the locked keys. */
@@ -139,7 +139,7 @@ export async function readSessions(
   if (!admin && !read_keys?.length && !write_keys?.length) {
     throw caller.refusalTo('read sessions, which needs a right on keys');
   }
-  const found = await compatOf(services).sessions.read(query, options);
+  const found = await requireCompat(services).sessions.read(query, options);
   if (query.id !== undefined || mayReadKey(caller.identity, '')) return found;
   const own = creatorOf(caller.identity);
   return { ...found, sessions: found.sessions.filter(({ creator }) => creator === own) };
@@ -155,7 +155,7 @@ export async function authorizeLocks(
   if (caller.identity.admin) return;
   const ids = new Set(steps.flatMap((step) => (step.verb === 'lock' ? step.session : [])));
   const guard = guardFor(caller, 'lock a key with');
-  await Promise.all([...ids].map((id) => compatOf(services).sessions.authorize(id, guard, options)));
+  await Promise.all([...ids].map((id) => requireCompat(services).sessions.authorize(id, guard, options)));
 }
 
 /**
@@ -175,7 +175,7 @@ function guardFor(caller: Permissions, action: 'renew' | 'destroy' | 'lock a key
   };
 }
 
-function compatOf({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {
+function requireCompat({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {
   if (compat?.sessions) return { ...compat, sessions: compat.sessions };
   throw new RegistryError('not_found', 'A gateway has no sessions. Send the request to a member.');
 }

@@ -35,12 +35,12 @@ export function row(endpoint: ApiEndpoint, handle: Route['handle']): Route {
 export const clusterRoutes: readonly Route[] = [
   row(getLiveness, (request, reply) => respond(request, reply, 200, { status: 'alive' })),
   row(getReadiness, async (request, reply) => {
-    const { status, reason } = await healthOf(request, operations.readiness);
+    const { status, reason } = await readHealth(request, operations.readiness);
     if (status === 'healthy') respond(request, reply, 200, { status: 'ready' });
     else respond(request, reply.header('retry-after', 1), 503, { status: 'not ready', reason: reason ?? 'unknown' });
   }),
   row(getHealth, async (request, reply) => {
-    const report = await healthOf(request, operations.health);
+    const report = await readHealth(request, operations.health);
     if (report.status !== 'healthy') reply.status(503).header('retry-after', 1);
     reply.send(report);
   }),
@@ -106,7 +106,7 @@ function memberToChange(request: RestRequest): string {
 /**
  * Returns the health report. A gateway that cannot reach a member reports `unhealthy`, with the error as the reason.
  */
-async function healthOf(
+async function readHealth(
   { call }: RestRequest,
   operation: typeof operations.health,
 ): Promise<Pick<HealthReport, 'status' | 'reason'>> {

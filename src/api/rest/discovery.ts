@@ -16,7 +16,7 @@ import { conditions, show } from './reads.ts';
 export const discoveryRoutes: readonly Route[] = [
   route(getPrometheusTargets, async (request, reply) => {
     const filter = parseInstanceFilter(queryOf(request), [...serviceFilters, 'consistency']);
-    const pages = listPages(pageReaderOf(request), filter);
+    const pages = listPages(createPageReader(request), filter);
     // The first page provides the revision for the headers. If a later page fails, the connection is closed, so that
     // Prometheus does not use an incomplete list.
     const first = await pages.next();
@@ -31,7 +31,7 @@ export const discoveryRoutes: readonly Route[] = [
  * Monitoring is needed most during an outage. So a request that names no consistency gets a stale read if the
  * linearizable read fails.
  */
-function pageReaderOf(request: RestRequest): (query: ListQuery) => Promise<ReadResponse<InstancePage>> {
+function createPageReader(request: RestRequest): (query: ListQuery) => Promise<ReadResponse<InstancePage>> {
   const mayFallBack = queryOf(request).consistency === undefined;
   let freshness = freshnessOf(request);
   return async (query) => {

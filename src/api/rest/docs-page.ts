@@ -8,7 +8,7 @@ import type {
   Reference,
 } from './contract/openapi.ts';
 import type { JsonSchema } from './contract/schemas.ts';
-import { curlOf, exampleOf, legible, parameterOf } from './request-example.ts';
+import { curlOf, exampleOf, legible, resolveParameter } from './request-example.ts';
 
 /** The page has no scripts. Its style, fonts and icon are files of the web UI. */
 export const contentSecurityPolicy =
@@ -186,7 +186,7 @@ function exampleIn(status: string, content: Readonly<Record<string, OpenApiConte
 
 function parametersOf(document: OpenApiDocument, { parameters }: OpenApiOperation): Part {
   // X-Request-Id is omitted here, because it applies to all operations and is described at the top of the page.
-  const own = parameters.map((each) => parameterOf(document, each)).filter(({ name }) => name !== 'X-Request-Id');
+  const own = parameters.map((each) => resolveParameter(document, each)).filter(({ name }) => name !== 'X-Request-Id');
   if (own.length === 0) return '';
   return html`<h4>Parameters</h4>
 <dl>

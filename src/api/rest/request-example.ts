@@ -21,7 +21,7 @@ export function exampleOf(
   method: string,
   operation: OpenApiOperation,
 ): RequestExample {
-  const parameters = operation.parameters.map((parameter) => parameterOf(document, parameter));
+  const parameters = operation.parameters.map((parameter) => resolveParameter(document, parameter));
   const exampleFor = (name: string) => parameters.find((each) => each.name === name)?.example ?? '';
   const query = parameters.filter((each) => each.in === 'query' && each.example !== undefined);
   const search = new URLSearchParams(query.map(({ name, example }): [string, string] => [name, String(example)]));
@@ -34,7 +34,7 @@ export function exampleOf(
   };
 }
 
-export function parameterOf(document: OpenApiDocument, parameter: OpenApiParameter | Reference): OpenApiParameter {
+export function resolveParameter(document: OpenApiDocument, parameter: OpenApiParameter | Reference): OpenApiParameter {
   if (!('$ref' in parameter)) return parameter;
   const name = parameter.$ref.slice('#/components/parameters/'.length);
   const found = document.components.parameters[name];

@@ -1,10 +1,10 @@
 import { RegistryError } from '../../model/errors.ts';
 import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
 import {
+  parseTarget,
   pathParameter,
   refuseConditions,
   refuseOtherParameters,
-  targetOf,
   wantsRepresentation,
 } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
@@ -54,13 +54,13 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       reply.status(created ? 201 : 200).send(warnings.length > 0 ? { ...result, warnings } : result);
     }),
     row(updateInstance, async (request, reply) => {
-      const { instance, warnings } = await request.call.run(operations.update, targetOf(request));
+      const { instance, warnings } = await request.call.run(operations.update, parseTarget(request));
       reply
         .header('x-manifest-index', instance.revision)
         .send(warnings.length > 0 ? { ...instance, warnings } : instance);
     }),
     row(setMaintenance, async (request, reply) => {
-      const result = await request.call.run(operations.setMaintenance, targetOf(request));
+      const result = await request.call.run(operations.setMaintenance, parseTarget(request));
       reply.header('x-manifest-index', result.revision).send(result);
     }),
     row(setNodeMaintenance, async (request, reply) => {
@@ -79,9 +79,9 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       reply.status(204).send();
     }),
     row(resign, async (request, reply) => {
-      reply.send(await request.call.run(operations.resign, targetOf(request)));
+      reply.send(await request.call.run(operations.resign, parseTarget(request)));
     }),
-    row(heartbeatInstance, (request, reply) => renew(request, reply, targetOf(request))),
+    row(heartbeatInstance, (request, reply) => renew(request, reply, parseTarget(request))),
     row(heartbeat, (request, reply) => renew(request, reply, request.body)),
     row(
       heartbeats,
@@ -91,7 +91,7 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       limits.heartbeatsBodyBytes,
     ),
     row(deregisterInstance, async (request, reply) => {
-      const result = await request.call.run(operations.deregister, targetOf(request));
+      const result = await request.call.run(operations.deregister, parseTarget(request));
       // The revision includes the deregistration, so a client that starts a watch from it does not receive its own
       // change.
       reply.header('x-manifest-index', registry.position?.().revision ?? 0);

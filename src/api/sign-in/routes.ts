@@ -52,10 +52,10 @@ export function signInRoutes(service: SignInService | undefined, needsTls: boole
     step('GET', '/sign-in', () => ({
       providers: (service?.providers ?? []).map(({ issuer, client_id }) => ({ issuer, client_id })),
     })),
-    step('POST', '/sign-in/start', (request) => serviceFor(request).start(bodyOf(request, startBody))),
+    step('POST', '/sign-in/start', (request) => serviceFor(request).start(parseBody(request, startBody))),
     step('POST', '/sign-in/finish', async (request) => {
       const provider = serviceFor(request);
-      const callback = bodyOf(request, finishBody);
+      const callback = parseBody(request, finishBody);
       limit.take(clientOf(request.call.source.address));
       return { token: await provider.finish(callback) };
     }),
@@ -71,7 +71,7 @@ function step(method: 'GET' | 'POST', path: string, respond: (request: RestReque
 }
 
 /** The error names the field but not its value, which can be a secret of the sign-in. */
-function bodyOf<Body>({ body }: RestRequest, schema: z.ZodType<Body>): Body {
+function parseBody<Body>({ body }: RestRequest, schema: z.ZodType<Body>): Body {
   const { data, error } = schema.safeParse(body);
   if (!error) return data;
   const field = error.issues[0]?.path.join('.') || 'body';

@@ -6,7 +6,7 @@ import { yamlMistakeIn } from '../../base/text/yaml-mistakes.ts';
 import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
 import { HclError } from '../../consul/hcl/hcl-error.ts';
 import { type HclDocument, parseHcl } from '../../consul/hcl/parser.ts';
-import { parseJson, textIn } from '../options/record-flags.ts';
+import { parseJson, readText } from '../options/record-flags.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
@@ -31,13 +31,13 @@ const yamlOptions = { schema: 'core', merge: true, resolveKnownTags: false, logL
 export function readInputFiles(paths: readonly string[], io: CommandIo): readonly InputFile[] {
   return [...new Set(paths.flatMap(filesAt))].map((file) => {
     const source = file === '-' ? 'standard input' : file;
-    const text = textIn(file, source, io);
+    const text = readText(file, source, io);
     const format = formatOf(text, source);
     if (format === 'hcl') {
-      const hcl = hclIn(text, source);
+      const hcl = parseHclInput(text, source);
       return { source, text, format, documents: [hcl.root], hcl };
     }
-    const documents = format === 'json' ? [parseJson(text, source)] : yamlIn(text, source);
+    const documents = format === 'json' ? [parseJson(text, source)] : parseYamlInput(text, source);
     return { source, text, format, documents };
   });
 }
@@ -78,7 +78,7 @@ function formatOf(text: string, source: string): InputFile['format'] {
   return /^\s*\//.test(text) ? 'json' : 'yaml';
 }
 
-function hclIn(text: string, source: string): HclDocument {
+function parseHclInput(text: string, source: string): HclDocument {
   try {
     return parseHcl(text);
   } catch (error) {
@@ -92,7 +92,7 @@ const yamlAdvice = {
 };
 
 /** No message of the library is shown: they quote the text, in which headers can be secret. */
-function yamlIn(text: string, source: string): readonly unknown[] {
+function parseYamlInput(text: string, source: string): readonly unknown[] {
   const invalid = (rest: string) => new CommandError(`${source} is not valid YAML${rest}`, exitCodes.usage);
   return parseAllDocuments(text, yamlOptions).map((document) => {
     // An unknown tag is only a warning, but its value would be lost.

@@ -43,12 +43,12 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
   };
   const entries: FileEntry[] = [];
   const mistakes: Mistake[] = [];
-  for (const [position, { value, path }] of servicesIn(file).entries()) {
+  for (const [position, { value, path }] of parseServices(file).entries()) {
     const { name } = Object(value);
     const label = `entry ${position + 1}${isName(name) ? ` (${name})` : ''}`;
     let body: Fields | undefined;
     try {
-      body = bodyOf(value, nextId);
+      body = parseBody(value, nextId);
       const complete = validRegistration(body);
       const key = `${complete.name}/${complete.id}`;
       if (keys.has(key)) throw invalid(`An earlier entry is also ${key}. Give each one its own id.`);
@@ -64,7 +64,7 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
   throw new CommandError(`${file.source} has mistakes, so nothing was applied:\n  ${lines}`, exitCodes.usage);
 }
 
-function bodyOf(value: unknown, nextId: (name: string) => string): Fields {
+function parseBody(value: unknown, nextId: (name: string) => string): Fields {
   if (!isObject(value)) throw invalid(`It must be an object such as ${example}.`);
   // A record that was read has a lease, which would make a second change fail. A record of the history also has `changed`.
   const { lease_id: _lease, changed: _changed, ...given } = value;
@@ -148,7 +148,7 @@ function versionHint({ field }: RegistryError, { written = '' }: FileLocation): 
   return field === 'version' && major ? ` Write "${[major, minor, patch].map(Number).join('.')}".` : '';
 }
 
-function servicesIn({ documents, source }: InputFile): readonly { value: unknown; path: ValuePath }[] {
+function parseServices({ documents, source }: InputFile): readonly { value: unknown; path: ValuePath }[] {
   if (documents.every((document) => document === null)) {
     throw new CommandError(`${source} is empty; write a service into it, such as ${example}`, exitCodes.usage);
   }

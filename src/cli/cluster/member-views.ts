@@ -5,7 +5,7 @@ import { restTransport } from '../../client/rest/rest-member.ts';
 import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, MemberStatus, StatusOptions } from '../../model/service.ts';
-import { type AddressFlags, caOf, givenTokenOf, membersIn } from '../options/connection-options.ts';
+import { type AddressFlags, givenTokenOf, membersIn, readCa } from '../options/connection-options.ts';
 import { asksForToken } from '../options/member-token.ts';
 import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit-codes.ts';
 
@@ -66,13 +66,13 @@ export async function survey(given: readonly StatusView[], flags: AddressFlags, 
   const { url } = flags;
   const { address: through = '', options: { authToken } = {} } = given.find(({ status }) => status !== null) ?? {};
   const options = { timeoutMs: Math.min(givenMs, maxWaitMs) };
-  let cluster = bestOf(given, url);
+  let cluster = chooseBestView(given, url);
   const identity = cluster.cluster_identity;
   const discovered = new Map<string, StatusView>();
   const verified = given.filter(({ status }) => status?.cluster_identity === identity);
   const ask = async ({ id, rest_address: address }: MemberStatus) => {
     if (!address || discovered.has(id) || given.some(({ status }) => status?.node === id)) return [];
-    const view = await viewOf(address, restTransport.connect(address, caOf(flags)), options);
+    const view = await viewOf(address, restTransport.connect(address, readCa(flags)), options);
     const { node, cluster_identity } = (view.status === null && view.error.details) || {};
     const getsToken = node === id && cluster_identity === identity && restTransport.isAsSafe(through, address);
     return [[id, getsToken ? await viewOf(address, view.member, { ...options, authToken }) : view] as const];
@@ -83,7 +83,7 @@ export async function survey(given: readonly StatusView[], flags: AddressFlags, 
       discovered.set(id, view);
       if (view.status?.node === id && view.status.cluster_identity === identity) verified.push(view);
     }
-    cluster = bestOf([...given, ...verified], url);
+    cluster = chooseBestView([...given, ...verified], url);
   }
   return { cluster, given, discovered, verified };
 }
@@ -118,7 +118,7 @@ function isFromActiveMember({ node, members }: ClusterStatus): boolean {
  * leader, an active member, a member that is not far behind, the highest term, and the fewest peers that were never
  * contacted.
  */
-export function bestOf(views: readonly StatusView[], url: string): ClusterStatus {
+export function chooseBestView(views: readonly StatusView[], url: string): ClusterStatus {
   const [best] = views
     .flatMap(({ status }) => status ?? [])
     .sort(

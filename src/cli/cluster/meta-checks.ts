@@ -3,7 +3,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
-import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 
 const services = z.record(z.string(), z.unknown());
@@ -22,7 +22,7 @@ export async function metaChecks(api: ConsulApi, limitMs: number): Promise<reado
   const untilMs = performance.now() + limitMs;
   const query = `?consistent&filter=${encodeURIComponent('ServiceMeta is not empty')}`;
   // A gateway does not serve Consul's API, and the other checks report a member that does not respond.
-  const listed = bodyOf(await api.attempt({ method: 'GET', path: `/v1/catalog/services${query}` }), services);
+  const listed = readBody(await api.attempt({ method: 'GET', path: `/v1/catalog/services${query}` }), services);
   const having = new Map<string, Set<string>>();
   const unfinished: string[] = [];
   try {

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { printable } from '../../base/text/printable.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import { clashText } from '../../model/consul/spellings.ts';
-import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 
 const services = z.record(z.string(), z.unknown());
@@ -10,7 +10,7 @@ const services = z.record(z.string(), z.unknown());
 /** Returns a warning for each native name that different services share. */
 export async function nameChecks(api: ConsulApi): Promise<readonly DoctorCheck[]> {
   // A gateway does not serve Consul's API, and the other checks report a member that does not respond.
-  const listed = bodyOf(await api.attempt({ method: 'GET', path: '/v1/catalog/services?consistent' }), services);
+  const listed = readBody(await api.attempt({ method: 'GET', path: '/v1/catalog/services?consistent' }), services);
   const spellings = new Map<string, string[]>();
   for (const spelling of new Set(Object.keys(listed ?? {}).map((name) => name.toLowerCase()))) {
     const name = nativeName(spelling);

@@ -3,10 +3,23 @@ import type { Command } from 'commander';
 import { adminTokenOf, tokenPrefix } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { type FetchOptions, failureOf, type OutgoingRequest, read, send, textOf } from '../../client/rest/requests.ts';
+import {
+  type FetchOptions,
+  failureOf,
+  type OutgoingRequest,
+  read,
+  readText,
+  send,
+} from '../../client/rest/requests.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { MemberFlags } from '../options/config-option.ts';
-import { type AddressFlags, addAddressOptions, caOf, givenTokenOf, membersIn } from '../options/connection-options.ts';
+import {
+  type AddressFlags,
+  addAddressOptions,
+  givenTokenOf,
+  membersIn,
+  readCa,
+} from '../options/connection-options.ts';
 import { optionsOfMembers } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { viewAsOperator } from './member-views.ts';
@@ -49,11 +62,11 @@ export async function callAsOperator(
   const ofMembers = flags.hasTokenFlag && given?.startsWith(tokenPrefix) ? [] : operatorTokensOf(flags);
   const [authToken, ...others] = new Set([...ofMembers, ...(given ? [given] : [])]);
   const addresses = await workingFirst(flags, given, leaving);
-  let calling = callFirst(addresses, request, { authToken, ca: caOf(flags) });
+  let calling = callFirst(addresses, request, { authToken, ca: readCa(flags) });
   for (const other of others) {
     calling = calling.catch((error: unknown) => {
       if (!(error instanceof CommandError) || error.exitCode !== exitCodes.unauthorized) throw error;
-      return callFirst(addresses, request, { authToken: other, ca: caOf(flags) });
+      return callFirst(addresses, request, { authToken: other, ca: readCa(flags) });
     });
   }
   return calling;
@@ -72,7 +85,7 @@ async function callFirst(
     try {
       const response = await send(url, request, options, ending.signal);
       if (response.ok) return response.body ?? Readable.from([]);
-      read(url, response, await textOf(response, ending.signal));
+      read(url, response, await readText(response, ending.signal));
     } catch (error) {
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
       // A 401 gets a special hint here, because the general hint suggests the token for writes, and not the admin

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
-import { type ConnectionFlags, caOf, tokenOf } from '../options/connection-options.ts';
-import { durationMsOf } from '../options/flag-values.ts';
+import { type ConnectionFlags, readCa, tokenOf } from '../options/connection-options.ts';
+import { parseDurationMs } from '../options/flag-values.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 /** The part of `agent/self` that tells a caller whose ids it uses, and which address its services get by default. */
@@ -29,7 +29,7 @@ export function consulAt(url: string, timeoutMs: number, argument = 'URL'): Cons
 
 /** Calls Consul's API at members, with the token, the CA and the timeout of the command line. */
 export async function consulApiOfMembers(urls: readonly string[], flags: ConnectionFlags): Promise<ConsulApi> {
-  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
-  const options = { timeoutMs, authToken: (await tokenOf(flags)) ?? undefined, ca: caOf(flags) };
+  const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
+  const options = { timeoutMs, authToken: (await tokenOf(flags)) ?? undefined, ca: readCa(flags) };
   return new ConsulApi(urls, options, 'set the token with MANIFEST_AUTH_TOKEN or --token-file');
 }

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { type KeyRights, mayWriteKey } from '../../model/keys/key-rights.ts';
 import { maxOperationsOfOlderReleases } from '../../model/keys/keys.ts';
-import { bodyOf, type ConsulApi, type ConsulResponse, JsonText } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
 import { OriginError } from '../../sync/origin-error.ts';
 import { CommandError, type ExitCode, exitCodes, originExitCodes } from '../terminal/exit-codes.ts';
 import { namesText } from './leftovers.ts';
@@ -77,7 +77,7 @@ async function namesIn(consul: ConsulApi, report: KeysReport): Promise<string[]>
   if (response.headers?.get('x-consul-results-filtered-by-acls') === 'true') {
     noteIncomplete(report, `Consul hides some of its keys. ${fix} ${effect}`, exitCodes.unauthorized);
   }
-  const names = response.status === 404 ? [] : bodyOf(response, z.array(z.string()));
+  const names = response.status === 404 ? [] : readBody(response, z.array(z.string()));
   if (names) return names;
   const why = response.status === 0 ? response.text : `status ${response.status}`;
   const cause = `Consul did not list its keys (${why}). If it has any, they are not copied.`;
@@ -121,7 +121,7 @@ async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, rep
   };
   for (let start = 0; start < names.length; start += maxOperationsOfOlderReleases) {
     const wanted = names.slice(start, start + maxOperationsOfOlderReleases);
-    const entries = await entriesOf(consul, wanted);
+    const entries = await fetchEntries(consul, wanted);
     unread.push(...wanted.filter((name) => !entries.some(({ Key }) => Key === name)));
     for (const part of partsOf(entries)) await write(part);
   }
@@ -133,18 +133,18 @@ async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, rep
 }
 
 /** Returns the entries that still exist, and that the token may read. */
-async function entriesOf(consul: ConsulApi, names: readonly string[]): Promise<Entry[]> {
+async function fetchEntries(consul: ConsulApi, names: readonly string[]): Promise<Entry[]> {
   if (names.length === 0) return [];
   const body = names.map((Key) => ({ KV: { Verb: 'get', Key } }));
   const response = await consul.send({ method: 'PUT', path: '/v1/txn', body });
   if (response.status === 403) return [];
   consul.throwIfUnusable(response);
-  const found = bodyOf(withFlagsAsText(response), results);
+  const found = readBody(withFlagsAsText(response), results);
   if (found) return found.Results?.map(({ KV }) => KV) ?? [];
   // One missing key fails the whole read with status 409, so the read is repeated without the failed steps.
-  const failed = response.status === 409 ? bodyOf({ ...response, status: 200 }, failures)?.Errors : undefined;
+  const failed = response.status === 409 ? readBody({ ...response, status: 200 }, failures)?.Errors : undefined;
   const others = names.filter((_name, position) => !failed?.some(({ OpIndex }) => OpIndex === position));
-  if (others.length < names.length) return entriesOf(consul, others);
+  if (others.length < names.length) return fetchEntries(consul, others);
   const message = `${consul.url} responded to /v1/txn with status ${response.status}, but not as Consul does`;
   throw new OriginError(message, 'unexpected');
 }

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { HealthEntry } from '../../consul/imported.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
-import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import { syncedId } from '../../sync/consul/synced-instance.ts';
 
 const sourceList = z.object({ sources: z.array(z.object({ name: z.string(), kind: z.string() })) });
@@ -14,7 +14,7 @@ export async function followedAmong(
 ): Promise<ReadonlyMap<HealthEntry, string>> {
   const followed = new Map<HealthEntry, string>();
   const read = async <T>(path: string, schema: z.ZodType<T>) =>
-    bodyOf(await manifest.attempt({ method: 'GET', path }), schema);
+    readBody(await manifest.attempt({ method: 'GET', path }), schema);
   const sources = (await read('/v1/sources', sourceList))?.sources.filter(({ kind }) => kind === 'consul') ?? [];
   const idsByService = new Map<string, ReadonlySet<string>>();
   for (const entry of sources.length > 0 ? entries : []) {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { HealthEntry } from '../../consul/imported.ts';
-import { bodyOf, type ConsulApi, type ConsulResponse } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, type ConsulResponse, readBody } from '../../sync/consul/consul-api.ts';
 
 /** Finds what a Consul has besides its services and keys. It reads only names, and never the secret of a token. */
 
@@ -113,7 +113,7 @@ function warningsAbout(
     status === 404 || /^(null\s*$|ACL support disabled|Connect must be enabled)/.test(text);
   const found: string[][] = [];
   for (const response of responses.filter((each) => !hasNone(each))) {
-    const list = bodyOf(response, names);
+    const list = readBody(response, names);
     const why = response.status === 0 ? response.text : `status ${response.status}`;
     if (!list) return [`Consul did not list its ${title} (${why}). If it has any, they are not copied. ${effect}`];
     found.push([...list]);

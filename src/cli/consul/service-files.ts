@@ -5,7 +5,7 @@ import {
   hasAny,
   listIn,
   type Mistake,
-  objectsIn,
+  parseObjects,
   plain,
   refuseWrongBlocks,
   type ServiceBody,
@@ -88,19 +88,19 @@ export function servicesInConsulFiles(files: readonly InputFile[]): ConsulFiles 
     const settings = Object.keys(agent).filter((key) => !definitionKeys.includes(plain(key)));
     if (settings.length > 0)
       warnings.push(`${source}: these settings of the agent were skipped: ${settings.join(', ')}.`);
-    for (const given of objectsIn(agent, 'service', notObjects)) {
+    for (const given of parseObjects(agent, 'service', notObjects)) {
       const service = { source, ...serviceBodyOf(given, notObjects) };
       const earlier = byId.get(service.id);
       if (earlier)
         warnings.push(`${source}: the service "${service.id}" replaces one with that id in ${earlier.source}.`);
       const lost = Object.keys(given).filter((key) => withoutEffect.includes(plain(key)) && given[key]);
       if (lost.length > 0) warnings.push(`${source}: Manifest does not use ${lost.join(', ')} of "${service.id}".`);
-      if (objectsIn(given, 'check', notObjects).some((check) => valueIn(check, 'tcpusetls') === true)) {
+      if (parseObjects(given, 'check', notObjects).some((check) => valueIn(check, 'tcpusetls') === true)) {
         warnings.push(`${source}: Manifest does not use tcp_use_tls of "${service.id}". The check only connects.`);
       }
       byId.set(service.id, service);
     }
-    separateChecks.push(...objectsIn(agent, 'check', notObjects).map((check) => [source, check] as const));
+    separateChecks.push(...parseObjects(agent, 'check', notObjects).map((check) => [source, check] as const));
   }
   for (const [source, check] of separateChecks) {
     const [id, serviceId] = [textIn(check, 'id') || textIn(check, 'name'), textIn(check, 'serviceid')];

@@ -40,7 +40,7 @@ async function refuseIfInUse(directory: string, note: string): Promise<void> {
     } catch (error) {
       if (!(error instanceof StorageLockedError)) throw error;
       const hint = 'stop that cluster first, or choose another directory with --data';
-      const running = numberIn(note, 'process');
+      const running = parseNumber(note, 'process');
       const which = running === null ? 'another cluster' : `another cluster (process ${running})`;
       throw new CommandError(`${which} uses the data in ${directory}`, exitCodes.failure, hint);
     }
@@ -70,11 +70,11 @@ function removeData(directory: string): void {
  * of members, so another --nodes cannot resize the cluster.
  */
 function checkEarlierData(directory: string, note: string, memberCount: number): void {
-  const before = numberIn(note, 'members');
+  const before = parseNumber(note, 'members');
   if (before === null) return;
   // Data in storage format 5 is accepted, because members migrate it. Its cluster.json has no `process` field.
-  const isMigrated = numberIn(note, 'process') === null;
-  if (!isMigrated && numberIn(note, 'format') !== format) {
+  const isMigrated = parseNumber(note, 'process') === null;
+  if (!isMigrated && parseNumber(note, 'format') !== format) {
     const message = `another version of this program wrote the data in ${directory}, and this version cannot read it`;
     throw new CommandError(
       message,
@@ -91,7 +91,7 @@ function checkEarlierData(directory: string, note: string, memberCount: number):
 }
 
 /** Reads a number from cluster.json. Returns `null` if the file is missing or damaged, or lacks the key. */
-function numberIn(note: string, key: 'members' | 'process' | 'format'): number | null {
+function parseNumber(note: string, key: 'members' | 'process' | 'format'): number | null {
   try {
     const { [key]: value } = JSON.parse(readFileSync(note, 'utf8')) as Readonly<Record<string, unknown>>;
     return typeof value === 'number' ? value : null;

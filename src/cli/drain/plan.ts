@@ -3,7 +3,7 @@
 import type { MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type { ConnectionFlags } from '../options/connection-options.ts';
-import { durationMsOf, instanceOf, nameAndIdOf, wholeNumberOf } from '../options/flag-values.ts';
+import { nameAndIdOf, parseDurationMs, parseInstanceWords, parseWholeNumber } from '../options/flag-values.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { DrainRequest } from './target.ts';
 import type { Patience } from './turn.ts';
@@ -36,26 +36,26 @@ const separatorHint = 'write -- before the command to run, such as: chora-manife
  * @param trailing the arguments after `--`
  * @throws CommandError
  */
-export function planOf(args: readonly string[], trailing: readonly string[], flags: DrainFlags): DrainPlan {
+export function parsePlan(args: readonly string[], trailing: readonly string[], flags: DrainFlags): DrainPlan {
   const { minUp, force, reason, wait, stayUp } = flags;
   const command = commandIn(args, trailing, flags);
-  const subject = subjectOf(args.slice(0, args.length - command.length), flags);
+  const subject = parseSubject(args.slice(0, args.length - command.length), flags);
   rejectConflicts(flags, command);
   if (stayUp !== undefined && command.length === 0)
     throw usage('--stay-up applies to a restart, so it needs a command', separatorHint);
   return {
     subject,
-    stayUpMs: stayUp === undefined ? 0 : durationMsOf(stayUp, '--stay-up'),
+    stayUpMs: stayUp === undefined ? 0 : parseDurationMs(stayUp, '--stay-up'),
     changes: changesIn(flags),
     request: {
       reason,
-      ...(minUp !== undefined && { min_up: wholeNumberOf(minUp, '--min-up', 1) }),
+      ...(minUp !== undefined && { min_up: parseWholeNumber(minUp, '--min-up', 1) }),
       ...(force && { force }),
     },
     wait:
       wait === undefined
         ? undefined
-        : { waitMs: durationMsOf(wait, '--wait'), text: /\d$/.test(wait) ? `${wait}s` : wait },
+        : { waitMs: parseDurationMs(wait, '--wait'), text: /\d$/.test(wait) ? `${wait}s` : wait },
     command,
   };
 }
@@ -66,7 +66,7 @@ function commandIn(args: readonly string[], trailing: readonly string[], { node 
   return node !== undefined || nameAndIdOf(name, id)[1] !== undefined ? trailing : [];
 }
 
-function subjectOf(words: readonly string[], { node }: DrainFlags): DrainPlan['subject'] {
+function parseSubject(words: readonly string[], { node }: DrainFlags): DrainPlan['subject'] {
   const [first, second] = words;
   if (node !== undefined) {
     if (first === undefined) return { node };
@@ -75,7 +75,7 @@ function subjectOf(words: readonly string[], { node }: DrainFlags): DrainPlan['s
   if (first === undefined) throw usage("missing required argument 'NAME'");
   if (words.length > 2)
     throw usage(`too many arguments for 'drain'. Expected 2 arguments but got ${words.length}.`, separatorHint);
-  const [name, id] = instanceOf(first, second);
+  const [name, id] = parseInstanceWords(first, second);
   return { name, id };
 }
 
@@ -91,7 +91,7 @@ function rejectConflicts({ node, minUp, wait, force, weight, undo }: DrainFlags,
 }
 
 function changesIn({ weight, undo }: DrainFlags): DrainPlan['changes'] {
-  const share = weight === undefined ? {} : { weight: wholeNumberOf(weight, '--weight', 1) };
+  const share = weight === undefined ? {} : { weight: parseWholeNumber(weight, '--weight', 1) };
   if (undo) return { draining: false, ...share };
   return weight === undefined ? { draining: true } : share;
 }

@@ -36,7 +36,7 @@ export function successorOf(former: InstanceRecord, instances: readonly Instance
 }
 
 /** Returns the successor that has inherited the drain of an instance, or else the instance itself. */
-export async function heirOf(client: DrainClient, key: InstanceKey): Promise<InstanceKey> {
+export async function findHeir(client: DrainClient, key: InstanceKey): Promise<InstanceKey> {
   const { name, id } = key;
   try {
     const listed = await client.getInstances(name);

@@ -2,14 +2,14 @@ import { type Command, Option } from 'commander';
 import { errorText } from '../../base/text/error-text.ts';
 import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
-import { certificatesIn } from '../../client/environment-settings.ts';
+import { readCertificates } from '../../client/environment-settings.ts';
 import { ManifestClient } from '../../client/index.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { connectionHeading } from '../terminal/help.ts';
 import { type OutputFormat, outputOption } from '../terminal/output.ts';
 import { addSecretOptions, type MemberCredentials, type MemberFlags, useMemberOptions } from './config-option.ts';
-import { durationMsOf } from './flag-values.ts';
+import { parseDurationMs } from './flag-values.ts';
 import { needsToken } from './member-token.ts';
 
 export interface AddressFlags extends MemberFlags {
@@ -50,9 +50,9 @@ export function caOption(description = 'file with the CA to trust for TLS, as "c
 }
 
 /** @throws CommandError if the file cannot be used */
-export function caOf({ ca, ofMember }: Pick<AddressFlags, 'ca' | 'ofMember'>): CaSource {
+export function readCa({ ca, ofMember }: Pick<AddressFlags, 'ca' | 'ofMember'>): CaSource {
   try {
-    return ca ? certificatesIn(ca, '--ca (or MANIFEST_CA_FILE)') : ofMember?.ca;
+    return ca ? readCertificates(ca, '--ca (or MANIFEST_CA_FILE)') : ofMember?.ca;
   } catch (error) {
     throw new CommandError(errorText(error), exitCodes.usage);
   }
@@ -87,7 +87,7 @@ export function addAddressOptions(command: Command, needsAddress = (): boolean =
     if (hasTls && hooked.getOptionValueSource('url') === 'default') {
       hooked.setOptionValueWithSource('url', 'https://localhost:8500', 'default');
     }
-    if (needsAddress()) await useMemberOptions(hooked, () => caOf(hooked.opts()));
+    if (needsAddress()) await useMemberOptions(hooked, () => readCa(hooked.opts()));
   });
 }
 
@@ -96,7 +96,7 @@ export function addAddressOptions(command: Command, needsAddress = (): boolean =
  * @throws CommandError for an invalid option
  */
 export function clientFor(flags: ConnectionFlags): Promise<ManifestClient> {
-  return connect(flags, { timeoutMs: durationMsOf(flags.timeout, '--timeout'), retries: 0, discover: false });
+  return connect(flags, { timeoutMs: parseDurationMs(flags.timeout, '--timeout'), retries: 0, discover: false });
 }
 
 /**
@@ -104,7 +104,7 @@ export function clientFor(flags: ConnectionFlags): Promise<ManifestClient> {
  * @throws CommandError for an invalid option
  */
 export function lastingClientFor(flags: AddressFlags & { readonly timeout?: string }): Promise<ManifestClient> {
-  return connect(flags, flags.timeout === undefined ? {} : { timeoutMs: durationMsOf(flags.timeout, '--timeout') });
+  return connect(flags, flags.timeout === undefined ? {} : { timeoutMs: parseDurationMs(flags.timeout, '--timeout') });
 }
 
 /**
@@ -112,7 +112,7 @@ export function lastingClientFor(flags: AddressFlags & { readonly timeout?: stri
  * @throws CommandError for an invalid option
  */
 export function membersIn(flags: AddressFlags): ReadonlyMap<string, RemoteMember> {
-  const [url, ca] = [flags.url, caOf(flags)];
+  const [url, ca] = [flags.url, readCa(flags)];
   const named = url.split(',').flatMap((address) => address.trim() || []);
   return withUrl(
     () => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each, ca)])),
@@ -124,7 +124,7 @@ export function membersIn(flags: AddressFlags): ReadonlyMap<string, RemoteMember
  * @throws CommandError if the file cannot be used
  */
 export async function givenTokenOf({ token, tokenFile }: AddressFlags): Promise<string | null> {
-  return token || (tokenFile ? await tokenIn(tokenFile) : null);
+  return token || (tokenFile ? await loadToken(tokenFile) : null);
 }
 
 /**
@@ -133,7 +133,7 @@ export async function givenTokenOf({ token, tokenFile }: AddressFlags): Promise<
  * @throws CommandError for an invalid option
  */
 export async function tokenOf(flags: AddressFlags & { readonly timeout?: string }): Promise<string | null> {
-  const timeoutMs = flags.timeout === undefined ? undefined : durationMsOf(flags.timeout, '--timeout');
+  const timeoutMs = flags.timeout === undefined ? undefined : parseDurationMs(flags.timeout, '--timeout');
   return (await givenTokenOf(flags)) ?? memberTokenSource(flags, timeoutMs)();
 }
 
@@ -146,7 +146,7 @@ function memberTokenSource(flags: AddressFlags, callMs = 10_000): () => Promise<
   if (token === undefined) return async () => null;
   const addresses = [...membersIn(flags).keys()];
   // Asking whether a token is needed gets a third of the timeout, which leaves the rest for the actual request.
-  const options = { timeoutMs: Math.ceil(callMs / 3), ca: caOf(flags) };
+  const options = { timeoutMs: Math.ceil(callMs / 3), ca: readCa(flags) };
   let isNeeded: boolean | null = null;
   return async () => {
     isNeeded ??= await needsToken(addresses, isForWrites, options);
@@ -166,7 +166,7 @@ async function connect(
     latest = await givenTokenOf(flags).catch(() => latest);
     return latest ?? (await memberToken()) ?? '';
   };
-  const ca = caOf(flags);
+  const ca = readCa(flags);
   // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
   return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca, environment: '' }));
 }
@@ -180,7 +180,7 @@ function withUrl<Result>(connecting: () => Result): Result {
 }
 
 /** @throws CommandError that names `option`, if the file cannot be used */
-export async function tokenIn(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
+export async function loadToken(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
   const { looksLikeSecret, readTokenFile } = await import('../../config/secret-files.ts');
   const name = `${option} ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
   try {

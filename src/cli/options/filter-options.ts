@@ -9,7 +9,7 @@ import {
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
+import { collect, once, parsePair, withoutCommas } from './flag-values.ts';
 
 /** The values of the filter options, by flag. */
 export interface FilterFlags {
@@ -81,7 +81,7 @@ export function filterFrom(flags: FilterFlags, names: readonly string[] = []): I
   }
   const values = new Map<string, unknown>(Object.entries(flags));
   const metadata: [string, unknown][] = (flags.metadata ?? []).map((pair) =>
-    pairOf(pair, '--metadata', 'KEY=VALUE, such as zone=b'),
+    parsePair(pair, '--metadata', 'KEY=VALUE, such as zone=b'),
   );
   const filter: Partial<Record<keyof InstanceFilter, unknown>> = {};
   for (const [parameter, { field, option }] of Object.entries(filterParameters)) {

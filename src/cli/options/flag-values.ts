@@ -20,7 +20,7 @@ const dayMs = 86_400_000;
  * @param longestMs the upper limit; the default is the longest delay that `setTimeout` supports
  * @throws CommandError that names the option
  */
-export function durationMsOf(text: string, flag: string, longestMs = 2 ** 31 - 1): number {
+export function parseDurationMs(text: string, flag: string, longestMs = 2 ** 31 - 1): number {
   const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (durationSecondsOf(text) ?? Number.NaN);
   const ms = Math.round(seconds * 1e6) / 1e3;
   if (ms >= 1 && ms <= longestMs) return ms;
@@ -31,7 +31,7 @@ export function durationMsOf(text: string, flag: string, longestMs = 2 ** 31 - 1
 }
 
 /** @throws CommandError that names the option */
-export function wholeNumberOf(text: string, flag: string, least: number): number {
+export function parseWholeNumber(text: string, flag: string, least: number): number {
   const number = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
   if (number >= least) return number;
   throw new CommandError(`${flag} must be a whole number, at least ${least}, not "${text}"`, exitCodes.usage);
@@ -41,7 +41,7 @@ export function wholeNumberOf(text: string, flag: string, least: number): number
  * Splits `KEY=VALUE` at the first `=`.
  * @param like the expected form, which the error message shows
  */
-export function pairOf(text: string, flag: string, like: string): [string, string] {
+export function parsePair(text: string, flag: string, like: string): [string, string] {
   const at = text.indexOf('=');
   if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
   throw new CommandError(`${flag} must be ${like}, not "${text}"`, exitCodes.usage);
@@ -56,7 +56,7 @@ export function nameAndIdOf(name: string, id: string | undefined): [name: string
 }
 
 /** @throws CommandError if the id is missing */
-export function instanceOf(first: string, second: string | undefined): [name: string, id: string] {
+export function parseInstanceWords(first: string, second: string | undefined): [name: string, id: string] {
   const [name, id] = nameAndIdOf(first, second);
   if (id) return [name, id];
   const hint = `run "chora-manifest get ${name}" to see the ids`;

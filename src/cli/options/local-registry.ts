@@ -41,14 +41,14 @@ export async function findLocalRegistry(files: InstalledFiles, search: RegistryS
     if (hasToken || !files.memberConfig) return {};
     const lacksRights =
       purpose === 'members' || (await needsToken([defaultUrl], purpose === 'write', { timeoutMs, ca }));
-    const member = lacksRights ? await memberIn(files.memberConfig).catch(() => null) : null;
+    const member = lacksRights ? await readMember(files.memberConfig).catch(() => null) : null;
     // The default address can lead to another cluster, such as that of `dev`, and the command is then meant for that one.
     const own = member && (await clusterAt(member.url, ca ?? member.ca));
     return member && own?.identity && own.identity === atDefault.identity ? { config: member.config } : {};
   }
   let problem: string | null = null;
   try {
-    if (files.memberConfig) return { config: (await memberIn(files.memberConfig)).config };
+    if (files.memberConfig) return { config: (await readMember(files.memberConfig)).config };
   } catch (error) {
     problem = errorText(error).replace(/\s*\n\s*/g, ' ');
   }
@@ -81,7 +81,7 @@ async function clusterAt(url: string, ca: CaSource): Promise<{ readonly identity
 }
 
 /** @throws if the user cannot read the file, or the secrets that it names */
-async function memberIn(config: string): Promise<LocalMember> {
+async function readMember(config: string): Promise<LocalMember> {
   const [own] = (await import('./member-flags.ts')).optionsOfMembers({ config });
   const secrets = own.clusterSecrets;
   if (!secrets && needsClusterSecret(own)) throw new Error(`no cluster secret can be read in ${own.dataDir}`);

@@ -14,7 +14,7 @@ const dayAndClock =
  * start, and a time without a day means its latest occurrence. A time without a zone is local.
  * @throws CommandError that names the option
  */
-export function timeMsOf(text: string, flag: string, nowMs: number = Date.now()): number {
+export function parseTimeMs(text: string, flag: string, nowMs: number = Date.now()): number {
   const words = text.trim().toLowerCase();
   const ms = words === 'now' ? nowMs : (agoMsOf(words, nowMs) ?? calendarMsOf(words, nowMs));
   if (ms >= 0) return ms;

@@ -10,7 +10,7 @@ import { checkTypes, isProbed } from '../../model/checks/checks.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { withTimesInSeconds } from './file-times.ts';
-import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
+import { collect, once, parsePair, withoutCommas } from './flag-values.ts';
 
 /** The options for properties that can change while an instance is registered. */
 export interface PropertyFlags {
@@ -76,7 +76,7 @@ export function recordFrom(
   const checks = flags.check?.map(checkFrom);
   const given = compact({ id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl), checks, permanent, candidate });
   if (file !== undefined) {
-    return withCheckOptions(mergePatch(recordIn(file, name, io), given) as Record<string, unknown>, flags);
+    return withCheckOptions(mergePatch(readRecord(file, name, io), given) as Record<string, unknown>, flags);
   }
   if (name === undefined)
     throw new CommandError('NAME is missing; or use --file for a registration in a JSON file', exitCodes.usage);
@@ -121,7 +121,7 @@ function withCheckOptions(record: Record<string, unknown>, flags: RecordFlags): 
  */
 export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
   const interfaces = (flags.interface ?? []).map((pair) =>
-    pairOf(pair, '--interface', 'TYPE=ADDRESS, such as REST=http://10.0.0.7:9000'),
+    parsePair(pair, '--interface', 'TYPE=ADDRESS, such as REST=http://10.0.0.7:9000'),
   );
   if (new Set(interfaces.map(([type]) => type)).size < interfaces.length) {
     throw new CommandError('--interface cannot be repeated for the same type', exitCodes.usage);
@@ -178,10 +178,10 @@ function compact(object: Readonly<Record<string, unknown>>): Record<string, unkn
   return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined));
 }
 
-function recordIn(file: string, name: string | undefined, io: CommandIo): Record<string, unknown> {
+function readRecord(file: string, name: string | undefined, io: CommandIo): Record<string, unknown> {
   if (name !== undefined)
     throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
-  const text = textIn(file, `--file ${file}`, io);
+  const text = readText(file, `--file ${file}`, io);
   if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
   return withTimesInSeconds(parseObject(text, `--file ${file}`));
 }
@@ -191,7 +191,7 @@ function recordIn(file: string, name: string | undefined, io: CommandIo): Record
  * @param source how error messages name the input
  * @throws CommandError
  */
-export function textIn(file: string, source: string, io: CommandIo): string {
+export function readText(file: string, source: string, io: CommandIo): string {
   try {
     return file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
   } catch (error) {

@@ -3,7 +3,7 @@
  * take that client's token as the shared `auth-token`, which may change every service and cannot be deleted.
  */
 
-import { claimedIssuerOf } from '../../api/access/claimed-issuer.ts';
+import { parseClaimedIssuer } from '../../api/access/claimed-issuer.ts';
 import { hasChecksum, tokenPrefix } from '../../api/access/secrets.ts';
 import { variableOf } from '../../config/option-table.ts';
 import type { MemberOptions, OptionSources } from '../../config/options.ts';
@@ -15,7 +15,7 @@ type Variables = OptionSources['environment'];
 
 /** Tests whether a token comes from `token create`, or is a JWT. */
 function isOfOneClient(token: string): boolean {
-  return (token.startsWith(tokenPrefix) && hasChecksum(token)) || claimedIssuerOf(token) !== null;
+  return (token.startsWith(tokenPrefix) && hasChecksum(token)) || parseClaimedIssuer(token) !== null;
 }
 
 /** Returns the names of the variables that hold the token of a single client, or name a file with such a token. */

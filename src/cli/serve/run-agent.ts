@@ -21,7 +21,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { literalProblem } from '../../base/text/literal-text.ts';
 import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { systemFacilities } from '../../client/calls/facilities.ts';
-import { certificatesIn } from '../../client/environment-settings.ts';
+import { readCertificates } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
@@ -57,16 +57,16 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   let warn = (text: string): void => void warnings.push(text);
   const token = tokenOf(flags, (text) => warn(text));
   const report = { hasToken: token !== undefined };
-  const config = await configOf(flags).catch((error: unknown) => {
+  const config = await loadConfig(flags).catch((error: unknown) => {
     throw error instanceof ConfigError ? new CommandError(error.message, exitCodes.usage) : error;
   });
-  const urls = urlsOf(flags, config);
-  const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
-  const allowedHosts = hostNamesOf(flags);
+  const urls = parseUrls(flags, config);
+  const ca = flags.ca ? usable('', () => readCertificates(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
+  const allowedHosts = parseHostNames(flags);
   const containerAddress = containerAddressOf(flags, config);
   const dataDirectory = flags.dataDir || '.manifest/agent';
-  const enrolled = enrolledMachineOf(flags, dataDirectory);
-  const containers = containersOf(flags);
+  const enrolled = loadEnrolledMachine(flags, dataDirectory);
+  const containers = parseContainers(flags);
   if (flags.dryRun) {
     await checkStart(config, dataDirectory, createLogger('silent', {}, io)).catch(failStart);
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
@@ -106,7 +106,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     ca,
     token,
     config: withProblemsLogged(config),
-    readConfig: async () => withProblemsLogged(await configOf(flags)),
+    readConfig: async () => withProblemsLogged(await loadConfig(flags)),
     dataDirectory,
     allowedHosts,
     containers,
@@ -147,7 +147,7 @@ function failStart(error: unknown): never {
 }
 
 /** @throws CommandError if `setup` has enrolled another machine with these files */
-function enrolledMachineOf({ tokenFile }: AgentFlags, dataDirectory: string): EnrolledMachine | null {
+function loadEnrolledMachine({ tokenFile }: AgentFlags, dataDirectory: string): EnrolledMachine | null {
   const enrolled = EnrolledMachine.of(tokenFile, dataDirectory);
   const refusal = enrolled?.refusal();
   if (refusal) throw new CommandError(refusal.message, exitCodes.failure, refusal.hint);
@@ -160,7 +160,7 @@ function hasUrlArgument(pid: string): boolean {
 }
 
 /** @throws ConfigError */
-async function configOf({
+async function loadConfig({
   configDir = [],
   configFile = [],
   node,
@@ -173,7 +173,7 @@ async function configOf({
   );
 }
 
-function urlsOf({ url = '' }: AgentFlags, config: AgentConfig): readonly string[] {
+function parseUrls({ url = '' }: AgentFlags, config: AgentConfig): readonly string[] {
   const urls = url.split(',').flatMap((each) => each.trim() || []);
   for (const each of urls) {
     const refuse = (problem: string) =>
@@ -198,7 +198,7 @@ function tokenOf({ tokenFile }: AgentFlags, warn: (text: string) => void): (() =
   return token ? () => token : undefined;
 }
 
-function containersOf({
+function parseContainers({
   containers,
   containerVariables: readsVariables = false,
 }: AgentFlags): HostAgentOptions['containers'] {
@@ -219,7 +219,7 @@ function containerAddressOf({ serveContainers }: AgentFlags, config: AgentConfig
   return serveContainers;
 }
 
-function hostNamesOf({ allowedHosts }: AgentFlags): readonly string[] {
+function parseHostNames({ allowedHosts }: AgentFlags): readonly string[] {
   const names = allowedHosts.split(',').flatMap((name) => name.trim().toLowerCase() || []);
   const wrong = names.find((name) => !/^[a-z0-9._-]+$/.test(name));
   if (wrong === undefined) return names;

@@ -16,7 +16,7 @@ export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<
   agent.prepare();
   const { node, services, report } = agent.dryRun();
   show(report);
-  const earlier = agent.isEnrolled ? await validIdentityOf(agent, given) : null;
+  const earlier = agent.isEnrolled ? await findValidIdentity(agent, given) : null;
   if (earlier?.node && earlier.node !== node) throw otherName(agent, earlier.node, node);
   if (earlier) show(`${node} is already enrolled at ${agent.url}, so the invitation is not used.`);
   else await agent.enrol(given, node);
@@ -55,7 +55,7 @@ export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<
 }
 
 /** Returns `null` if the cluster has deleted the token, as it does when it removes the node. @throws CommandError */
-async function validIdentityOf(agent: InstalledAgent, { address }: GivenInvitation): Promise<IdentityRecord | null> {
+async function findValidIdentity(agent: InstalledAgent, { address }: GivenInvitation): Promise<IdentityRecord | null> {
   try {
     return await agent.identity().catch(async (error: unknown) => {
       // All members may have been replaced. Only the stored CA can prove that the given address is of the same cluster.

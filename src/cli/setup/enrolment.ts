@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { Readable } from 'node:stream';
 import { hashOf, pinOf } from '../../api/access/secrets.ts';
-import { failureOf, read, request, textOf } from '../../client/rest/requests.ts';
+import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
 import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../model/access/node-invitations.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
@@ -54,7 +54,7 @@ export async function enrol({ address, invitation, node, token }: HostEnrolment)
   const url = new URL(given).origin;
   try {
     const isPinned = !Object.values<string>(withoutPin).includes(pin);
-    const ca = isPinned ? await unverifiedCaOf(url, invitationIdOf(hashOf(secret))) : undefined;
+    const ca = isPinned ? await fetchUnverifiedCa(url, invitationIdOf(hashOf(secret))) : undefined;
     if (ca !== undefined && pinOf(ca) !== pin) throw untrusted(url);
     const body = { secret, node, token_hash: hashOf(token) };
     const response = await request(
@@ -70,7 +70,7 @@ export async function enrol({ address, invitation, node, token }: HostEnrolment)
 }
 
 /** The host cannot verify the member yet. So this request has no secret, and its result counts only if it fits the pin. */
-async function unverifiedCaOf(url: string, id: string): Promise<string> {
+async function fetchUnverifiedCa(url: string, id: string): Promise<string> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const sent = get(`${url}/v1/node-invitations/${id}/ca`, { rejectUnauthorized: false, agent: false, signal });
@@ -78,7 +78,7 @@ async function unverifiedCaOf(url: string, id: string): Promise<string> {
     // A later error also ends the body, which reports it.
     sent.on('error', () => {});
     const response = new Response(Readable.toWeb(message) as ReadableStream, { status: message.statusCode ?? 500 });
-    const { body } = read(url, response, await textOf(response, signal), { returns: ['ca'] });
+    const { body } = read(url, response, await readText(response, signal), { returns: ['ca'] });
     return String((body as { ca: unknown }).ca);
   } catch (cause) {
     if (cause instanceof RegistryError) throw cause;

@@ -23,7 +23,7 @@ export function givenInvitation(args: readonly string[], file: string | undefine
   if (args.length > (file === undefined ? 2 : 1)) {
     throw refuse('there are too many arguments', 'give one address, and either the invitation or --invitation-file');
   }
-  const words = file === undefined ? args.map((word) => word.trim()) : wordsIn(file);
+  const words = file === undefined ? args.map((word) => word.trim()) : readWords(file);
   const [invitation, ...others] = new Set(words.filter(isComplete));
   const source = file === undefined ? 'the command' : 'the file';
   if (invitation === undefined) throw refuse(`${source} has no complete invitation`, copyAgain);
@@ -33,7 +33,7 @@ export function givenInvitation(args: readonly string[], file: string | undefine
   return { address, invitation };
 }
 
-function wordsIn(file: string): readonly string[] {
+function readWords(file: string): readonly string[] {
   try {
     if (/m[jn]t_[\w.-]{40}/.test(file)) throw new Error('give the name of a file, not the invitation itself');
     return readSavedFile(file).split(/[\s'"]+/);

@@ -2,13 +2,13 @@
 
 import { errorText } from '../../base/text/error-text.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
-import { certificatesIn } from '../../client/environment-settings.ts';
+import { readCertificates } from '../../client/environment-settings.ts';
 import { datacenterKeywords } from '../../model/regions/datacenters.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { sourceName } from '../../model/validation/source-requests.ts';
 import { regionText } from '../../sync/regions/region-errors.ts';
 import { regionTransport } from '../../sync/regions/region-transport.ts';
-import { tokenIn } from '../options/connection-options.ts';
+import { loadToken } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 export interface PeerRegionFlags {
@@ -23,14 +23,14 @@ export interface PeerRegionFlags {
  */
 export async function connectToRegion(urls: string, flags: PeerRegionFlags, timeoutMs: number): Promise<RegistryCalls> {
   const { fromCa, fromTokenFile } = flags;
-  const readToken = async () => (fromTokenFile === undefined ? '' : tokenIn(fromTokenFile, '--from-token-file'));
+  const readToken = async () => (fromTokenFile === undefined ? '' : loadToken(fromTokenFile, '--from-token-file'));
   let latest = await readToken();
   // The token may be rotated while the command runs. If the file cannot be read then, the previous token is used.
   const authToken = async () => {
     latest = await readToken().catch(() => latest);
     return latest;
   };
-  const ca = asUsageError('', () => (fromCa === undefined ? undefined : certificatesIn(fromCa, '--from-ca')));
+  const ca = asUsageError('', () => (fromCa === undefined ? undefined : readCertificates(fromCa, '--from-ca')));
   const addresses = urls.split(',').flatMap((address) => address.trim() || []);
   const settings = { authToken, ca, timeoutMs, discover: false };
   return asUsageError('URLS: ', () => new RegistryCalls(regionTransport, addresses, settings));
@@ -45,7 +45,7 @@ function asUsageError<Result>(prefix: string, work: () => Result): Result {
 }
 
 /** @throws CommandError if the name of the peer region cannot be the name of its source */
-export function sourceNameOf({ datacenter }: ClusterStatus): string {
+export function deriveSourceName({ datacenter }: ClusterStatus): string {
   if (datacenter === undefined) {
     const message = 'the peer region runs an older release, which does not report its name';
     throw new CommandError(message, exitCodes.usage, 'name the region with --source, such as --source us');

@@ -13,7 +13,7 @@ import { type SourceHolderEvent, withholdMs } from '../../sync/holder/source-hol
 import type { Origin } from '../../sync/origin.ts';
 import { SyncRunner, type SyncSettings } from '../../sync/sync-runner.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
-import { durationMsOf, once } from '../options/flag-values.ts';
+import { once, parseDurationMs } from '../options/flag-values.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { exitWithParentFlag, parentEnded, watchStopSignals } from '../terminal/stop-signals.ts';
@@ -78,7 +78,7 @@ export function addSyncOptions(command: Command, { sourceHelp, unknownAfter }: S
   command.hook('preAction', (hooked) => {
     const flags = hooked.opts<Omit<SyncFlags, 'source'> & { readonly source?: string }>();
     checkedSettings({ source: 'unnamed', ...flags }, hooked.name());
-    durationMsOf(flags.timeout, '--timeout');
+    parseDurationMs(flags.timeout, '--timeout');
   });
   return addAddressOptions(command).option(
     '--timeout <TIME>',
@@ -115,7 +115,7 @@ export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, mak
 
 /** The registry validates these values too, but only after the origin has been read. */
 function checkedSettings(flags: SyncFlags, kind: string): SyncSettings {
-  const settings = { name: flags.source, holder: holderName(), ...timesOf(flags) };
+  const settings = { name: flags.source, holder: holderName(), ...parseTimes(flags) };
   try {
     parseOpenSource({ ...settings, kind, holder_id: randomUUID() });
     return settings;
@@ -125,9 +125,9 @@ function checkedSettings(flags: SyncFlags, kind: string): SyncSettings {
   }
 }
 
-function timesOf(flags: SyncFlags): SourceTimes {
+function parseTimes(flags: SyncFlags): SourceTimes {
   const secondsOf = (text: string, flag: string) => {
-    const seconds = durationMsOf(text, flag, yearMs) / 1_000;
+    const seconds = parseDurationMs(text, flag, yearMs) / 1_000;
     if (Number.isInteger(seconds)) return seconds;
     throw new CommandError(`${flag} must be whole seconds, not "${text}"`, exitCodes.usage);
   };

@@ -13,7 +13,7 @@ import { followRedirects, type Hop, isRedirected } from './fetch-redirects.ts';
 import { optionsOf, withMark } from './fetch-requests.ts';
 import { FollowedServices, type FollowingClient, servicesInView } from './followed-services.ts';
 import { reporterOf, reportingClients } from './reporting-client.ts';
-import { isAddress, resolveLink, serviceIn } from './service-urls.ts';
+import { isAddress, parseServiceUrl, resolveLink } from './service-urls.ts';
 
 export interface ByNameOptions {
   /** The interface whose address is called. The default is `REST`. */
@@ -79,7 +79,7 @@ export function fetchByName(source: FollowingClient | ServiceView, options: ByNa
   const earlierFetch = globalThis.fetch;
 
   const callByName = async (hop: Hop, limitMs: number): Promise<Response> => {
-    const name = serviceIn(hop.url);
+    const name = parseServiceUrl(hop.url);
     const found = services.instancesOf(name, hop.init.signal);
     const records = 'then' in found ? await found : found;
     hop.init.signal?.throwIfAborted();

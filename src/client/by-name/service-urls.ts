@@ -13,7 +13,7 @@ export function isAddress({ hostname, port }: URL): boolean {
 }
 
 /** The host never goes to DNS, where a search domain could send the caller's credentials to a stranger. */
-export function serviceIn({ protocol, hostname, port, username, password }: URL): string {
+export function parseServiceUrl({ protocol, hostname, port, username, password }: URL): string {
   if (!serviceName.test(hostname)) {
     // A host with a dot or a colon is more likely an ordinary address than the name of a service.
     const question = /[.:]/.test(hostname) ? '' : nameQuestion(hostname);

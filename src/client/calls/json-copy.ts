@@ -8,14 +8,14 @@ import { RegistryError } from '../../model/errors.ts';
 export function jsonCopy<T>(input: T): T {
   if (typeof input !== 'object' || input === null || Array.isArray(input)) return input;
   const copies = Object.entries(input).flatMap(([field, value]) => {
-    const text = textOf(field, value);
+    const text = stringify(field, value);
     return text === undefined ? [] : [[field, JSON.parse(text)]];
   });
   return Object.fromEntries(copies);
 }
 
 /** Returns `undefined` for a value that JSON omits, such as a function. */
-function textOf(field: string, value: unknown): string | undefined {
+function stringify(field: string, value: unknown): string | undefined {
   try {
     return JSON.stringify(value, rejectLosses);
   } catch (error) {

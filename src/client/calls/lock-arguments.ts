@@ -47,20 +47,20 @@ const kinds: Readonly<Record<Field, Kind>> = {
 export function checkClaim(input: unknown, ...fields: readonly Field[]): ClaimKey {
   checkText('name', Object(input).name);
   checkText('claim_id', Object(input).claim_id);
-  return copyOf(input, ['name', 'claim_id', ...fields]) as ClaimKey;
+  return copyArguments(input, ['name', 'claim_id', ...fields]) as ClaimKey;
 }
 
 export function checkRevocation(input: unknown): Revocation {
   checkText('name', Object(input).name);
-  return copyOf(input, ['name', 'environment', 'fencing_token']) as Revocation;
+  return copyArguments(input, ['name', 'environment', 'fencing_token']) as Revocation;
 }
 
 export function checkLocksQuery(input: unknown): LocksQuery {
-  return copyOf(input, ['name', 'environment', 'limit', 'cursor']);
+  return copyArguments(input, ['name', 'environment', 'limit', 'cursor']);
 }
 
 /** @throws RegistryError `validation_error` that names the field */
-function copyOf(input: unknown, fields: readonly Field[]): object {
+function copyArguments(input: unknown, fields: readonly Field[]): object {
   const given = Object.entries(Object(input)).filter(([, value]) => value !== undefined);
   for (const [field, value] of given) {
     const known = fields.find((each) => each === field);

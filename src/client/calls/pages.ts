@@ -5,7 +5,7 @@ import type { ReadResponse } from '../../model/service.ts';
  * Yields the response for each page of a list.
  * @throws RegistryError `internal_error` if a page leads to itself, which would never end
  */
-export async function* responsesOf<Page extends { readonly next: string | null }>(
+export async function* fetchPages<Page extends { readonly next: string | null }>(
   read: (cursor: string) => Promise<ReadResponse<Page>>,
 ): AsyncGenerator<ReadResponse<Page>, void> {
   for (let cursor: string | null = ''; cursor !== null; ) {

@@ -5,7 +5,7 @@ import type { Environment, InstanceRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
 import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
-import { responsesOf } from '../calls/pages.ts';
+import { fetchPages } from '../calls/pages.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { isIn, isUsed, ownFilterOf, widened } from './own-environment.ts';
 
@@ -33,7 +33,7 @@ export async function* allInstances(
   { filter, environment, options }: Lookup,
 ): AsyncGenerator<InstanceRecord, void> {
   async function* read(sent: InstanceFilter): AsyncGenerator<InstanceRecord, void> {
-    const pages = responsesOf((cursor) => calls.list({ ...sent, cursor, limit: maxLimit }, options));
+    const pages = fetchPages((cursor) => calls.list({ ...sent, cursor, limit: maxLimit }, options));
     for await (const { value } of pages) yield* value.instances;
   }
   if (environment === undefined) return yield* read(filter);

@@ -8,7 +8,7 @@ import { partsOf } from './requests.ts';
 const maxEventCharacters = 1024 * 1024;
 
 /** Server-Sent Events of a response body. @throws RegistryError with which the member ended the watch */
-export async function* eventsIn(
+export async function* parseEvents(
   body: ReadableStream<Uint8Array>,
   signal: AbortSignal,
 ): AsyncGenerator<StreamedEvent, void> {
@@ -26,39 +26,39 @@ export async function* eventsIn(
     const arrived = messages;
     messages = [];
     for (const message of arrived) {
-      const event = eventIn(message);
+      const event = parseEvent(message);
       if (event) yield event;
     }
   }
 }
 
 /** Returns `null` for a type of event that only a later release of the registry knows. */
-function eventIn({ event: type, id, data }: EventSourceMessage): StreamedEvent | null {
+function parseEvent({ event: type, id, data }: EventSourceMessage): StreamedEvent | null {
   switch (type) {
     case 'registered':
     case 'updated':
     case 'status':
     case 'deregistered':
     case 'expired':
-      return { type, revision: Number(id), record: fieldsIn(data, 'name', 'id') as WatchedRecord };
+      return { type, revision: Number(id), record: parseFields(data, 'name', 'id') as WatchedRecord };
     case 'current':
-      return { type, record: fieldsIn(data, 'name', 'id') as InstanceRecord };
+      return { type, record: parseFields(data, 'name', 'id') as InstanceRecord };
     case 'compacted': {
-      const { revision, new_cluster } = fieldsIn(data, 'revision');
+      const { revision, new_cluster } = parseFields(data, 'revision');
       return { type, revision, new_cluster };
     }
     case 'synced':
     case 'progress': {
-      const { revision, copy_ages } = fieldsIn(data, 'revision');
+      const { revision, copy_ages } = parseFields(data, 'revision');
       return Array.isArray(copy_ages) ? { type, revision, copy_ages } : { type, revision };
     }
     case 'cluster':
-      return { type, revision: Number(id), event: fieldsIn(data, 'number', 'type') };
+      return { type, revision: Number(id), event: parseFields(data, 'number', 'type') };
     case 'statuses':
       return {
         type,
         revision: Number(id),
-        group: fieldsIn(data, 'name', 'status', 'ids', 'revisions', 'last_heartbeats_ms'),
+        group: parseFields(data, 'name', 'status', 'ids', 'revisions', 'last_heartbeats_ms'),
       };
     case 'closed':
       throw endOf(JSON.parse(data));
@@ -68,7 +68,7 @@ function eventIn({ event: type, id, data }: EventSourceMessage): StreamedEvent |
 }
 
 /** @throws Error if the data lacks one of the fields. The watch then continues at another member */
-function fieldsIn(data: string, ...names: readonly string[]) {
+function parseFields(data: string, ...names: readonly string[]) {
   const fields = JSON.parse(data);
   const missing = names.find((name) => (fields?.[name] ?? null) === null);
   if (missing === undefined) return fields;

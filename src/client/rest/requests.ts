@@ -76,7 +76,7 @@ export async function* partsOf(
 }
 
 /** @throws Error if the body is too long, or the reason of the signal */
-export async function textOf({ body }: Response, signal: AbortSignal): Promise<string> {
+export async function readText({ body }: Response, signal: AbortSignal): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   let sizeBytes = 0;
@@ -93,7 +93,7 @@ export async function request(url: string, rest: OutgoingRequest, options: Fetch
   const ending = new Ending([options.signal], options.timeoutMs);
   try {
     const response = await send(url, rest, options, ending.signal);
-    return read(url, response, await textOf(response, ending.signal), rest);
+    return read(url, response, await readText(response, ending.signal), rest);
   } catch (error) {
     throw error instanceof RegistryError ? error : failureOf(url, error, options.timeoutMs);
   } finally {

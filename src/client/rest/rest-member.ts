@@ -26,10 +26,10 @@ import type {
 import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../model/sources/sources.ts';
 import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError, isUnknownField } from '../older-errors.ts';
-import { eventsIn } from './events.ts';
+import { parseEvents } from './events.ts';
 import { MemberUrl } from './member-url.ts';
 import { isRejected, withOptional } from './optional-fields.ts';
-import { failureOf, type OutgoingRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
+import { failureOf, type OutgoingRequest, type RestResponse, read, readText, request, send } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
 
@@ -97,9 +97,9 @@ function restMember(given: string, ca: CaSource): RemoteMember {
         throw error;
       });
       const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
-      if (isStream && response.body) yield* eventsIn(response.body, signal);
+      if (isStream && response.body) yield* parseEvents(response.body, signal);
       else {
-        read(url, response, await textOf(response, signal));
+        read(url, response, await readText(response, signal));
         throw noRegistry(url);
       }
     } catch (error) {
@@ -143,12 +143,12 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     },
     async setNodeMaintenance(update, options) {
       const { node, ...body } = update as NodeMaintenanceUpdate;
-      const path = `/v1/nodes/${segmentOf(node, 'node', 'db-1')}/maintenance`;
+      const path = `/v1/nodes/${encodeSegment(node, 'node', 'db-1')}/maintenance`;
       return call(options, { method: 'PATCH', path, body, returns: ['draining', 'instances'] });
     },
     async expect(expectation, options) {
       const { name, ...body } = expectation as Expectation;
-      const path = `/v1/expectations/${segmentOf(name, 'name', 'billing')}`;
+      const path = `/v1/expectations/${encodeSegment(name, 'name', 'billing')}`;
       return call(options, { method: 'PUT', path, body, returns: ['count', 'serving'] });
     },
     reportCalls: async (body, options) =>
@@ -309,11 +309,11 @@ function definedIn(parameters: object): URLSearchParams {
 }
 
 function segmentsOf(...parts: readonly string[]): string {
-  return parts.map((part, index) => segmentOf(part, index === 0 ? 'name' : 'id', 'my-service')).join('/');
+  return parts.map((part, index) => encodeSegment(part, index === 0 ? 'name' : 'id', 'my-service')).join('/');
 }
 
 /** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
-function segmentOf(part: string, field: string, example: string): string {
+function encodeSegment(part: string, field: string, example: string): string {
   if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) return encodeURIComponent(part);
   throw new RegistryError('validation_error', `${field} is required: it must be a string such as "${example}".`, {
     field,

@@ -183,7 +183,7 @@ function withAudience(rule: unknown): unknown {
 /** The value stays JSON text in a normal form, so that members can compare it and pass it on. An empty text means no issuers. */
 export const jwtIssuers = z.string().transform((text, context) => {
   if (text === '') return '';
-  const { data, error } = z.array(z.preprocess(withAudience, issuer)).safeParse(jsonIn(text));
+  const { data, error } = z.array(z.preprocess(withAudience, issuer)).safeParse(parseJson(text));
   if (data) return data.length === 0 ? '' : JSON.stringify(data);
   for (const { path, message } of error.issues) {
     const [index, ...field] = path;
@@ -196,7 +196,7 @@ export const jwtIssuers = z.string().transform((text, context) => {
   return z.NEVER;
 });
 
-function jsonIn(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -15,7 +15,7 @@ const noValue = new Uint8Array();
 const absent = { value: noValue, flags: '0', createIndex: 0, modifyIndex: 0, lockIndex: 0 };
 
 /** @throws RegistryError if the values that the transaction has read are no longer known */
-export function transactionResultOf(
+export function toTransactionResult(
   operations: readonly KeyOperation[],
   result: Exclude<KeysResult, { outcome: 'full' }>,
 ): TransactionResult {

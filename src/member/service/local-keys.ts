@@ -24,7 +24,7 @@ import type { LongPoll, ServedOptions } from '../../model/service.ts';
 import { keyQuotaLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
-import { storeIsFull, transactionResultOf } from './key-results.ts';
+import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
 import type { Readiness } from './readiness.ts';
 import { keysRequestId } from './writes/request-ids.ts';
@@ -102,7 +102,7 @@ export class LocalKeys implements KeyService {
     const result = writes ? await this.#write(operations, options) : this.#context.state.keys.inspect(operations);
     if (result.outcome === 'full') throw storeIsFull(result.unit, this.quota, this.#hasQuotaLevel);
     const stalenessMs = writes ? null : this.#readiness.stalenessMs(options);
-    return { ...transactionResultOf(operations, result), ...(stalenessMs !== null && { stalenessMs }) };
+    return { ...toTransactionResult(operations, result), ...(stalenessMs !== null && { stalenessMs }) };
   }
 
   /** Wakes the blocking reads that a transaction concerns. Call it after the transaction was applied to the state. */

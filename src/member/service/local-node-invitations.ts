@@ -14,7 +14,7 @@ import { rightsOf, type TokenRecord } from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxNodeInvitations } from '../../registry/node-invitation-table.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import { tokenIn, toTokenRecord } from './local-tokens.ts';
+import { requireToken, toTokenRecord } from './local-tokens.ts';
 import type { Writes } from './writes/writes.ts';
 
 /** Creates, revokes and redeems the cluster's invitations for hosts at this member. */
@@ -81,7 +81,7 @@ export class LocalNodeInvitations implements NodeInvitationService {
       ['token', 'node-invitation'],
       {},
     );
-    if (result.type === 'token') return toTokenRecord(tokenIn(result, enrolment.name));
+    if (result.type === 'token') return toTokenRecord(requireToken(result, enrolment.name));
     throw errorOf(result.outcome as EnrolmentRefusal, invitation, enrolment.node);
   }
 }

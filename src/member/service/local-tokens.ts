@@ -68,7 +68,10 @@ export class LocalTokens implements TokenService {
     const { name, valid_seconds } = request;
     const rights = rightsOf(request);
     const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
-    const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }), name);
+    const token = requireToken(
+      await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }),
+      name,
+    );
     this.#context.facilities.logger.info({ name, ...rights, actor }, 'created a token');
     return toTokenRecord(token);
   }
@@ -84,14 +87,14 @@ export class LocalTokens implements TokenService {
       if (JSON.stringify(rights) === JSON.stringify(rightsOf(listed))) return toTokenRecord(listed);
       const result = await this.#submit({ type: 'update-token', name, hash, updates, ...rights, actor });
       if (result.outcome === 'changed' && attempt < updateAttempts) continue;
-      const token = tokenIn(result, name);
+      const token = requireToken(result, name);
       this.#context.facilities.logger.info({ name, ...rights, actor }, 'updated a token');
       return toTokenRecord(token);
     }
   }
 
   async delete(name: string, actor: string): Promise<void> {
-    tokenIn(await this.#submit({ type: 'delete-token', name, actor }), name);
+    requireToken(await this.#submit({ type: 'delete-token', name, actor }), name);
     this.#context.facilities.logger.info({ name, actor }, 'deleted a token');
   }
 
@@ -119,7 +122,7 @@ function missingToken(name: string): RegistryError {
 }
 
 /** @throws RegistryError that explains why the command was not carried out */
-export function tokenIn(result: ResultOf<'token'>, name: string): StoredToken {
+export function requireToken(result: ResultOf<'token'>, name: string): StoredToken {
   switch (result.outcome) {
     case 'done':
       return result.token;

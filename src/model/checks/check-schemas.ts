@@ -148,7 +148,7 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
     const { interval = ttl.heartbeat_interval, timeout = ttl.unhealthy_after } = type === 'reported' ? body : {};
     const rule = checkKinds[type].target;
     const probe = rule
-      ? { target: targetOf(rule, body, interfaces, wrong), ...timesOf(body, wrong) }
+      ? { target: targetOf(rule, body, interfaces, wrong), ...parseTimes(body, wrong) }
       : { target: '', interval, timeout };
     checks.push({ id, type, ...probe, ...Object.fromEntries(options.map((option) => [option, body[option]])) });
   }
@@ -157,7 +157,7 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
 
 type Wrong = (field: keyof Check, problem: string) => RegistryError;
 
-function timesOf({ interval = defaultIntervalSeconds, timeout }: CheckBody, wrong: Wrong) {
+function parseTimes({ interval = defaultIntervalSeconds, timeout }: CheckBody, wrong: Wrong) {
   if (interval < 1) throw wrong('interval', 'must be at least 1 second');
   return { interval, timeout: timeout ?? Math.min(interval, defaultTimeoutSeconds) };
 }
@@ -169,10 +169,10 @@ function checkThresholds({ failures_before_warning = 1, failures_before_critical
 }
 
 function targetOf(rule: TargetSpec, body: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
-  return rule.form === 'url' ? urlOf(rule, body, interfaces, wrong) : addressOf(rule, body, interfaces, wrong);
+  return rule.form === 'url' ? parseUrl(rule, body, interfaces, wrong) : parseAddress(rule, body, interfaces, wrong);
 }
 
-function urlOf(
+function parseUrl(
   rule: TargetSpec & { form: 'url' },
   { type, target }: CheckBody,
   interfaces: Interfaces,
@@ -201,7 +201,7 @@ function urlOf(
   );
 }
 
-function addressOf(
+function parseAddress(
   rule: TargetSpec & { form: 'address' },
   { target }: CheckBody,
   interfaces: Interfaces,

@@ -97,7 +97,7 @@ const comparedPerLook = 50;
  */
 export function matchingCost(filter: InstanceFilter): (instance: InstanceHeader) => number {
   const { version, tags = [], dependency, metadata: conditions = {} } = filter;
-  const ofVersion = version === undefined ? 1 : (rangeOf(version)?.set.length ?? 1);
+  const ofVersion = version === undefined ? 1 : (parseVersionRange(version)?.set.length ?? 1);
   const keys = Object.keys(conditions);
   if (tags.length === 0 && dependency === undefined && keys.length === 0) return () => ofVersion;
   return ({ registration: { metadata } }) => {
@@ -134,7 +134,7 @@ const parsed = memoize(new RecentMap<string, { readonly range: semver.Range | nu
  * Parses a version or a range of versions, and returns `null` if the text is neither. A pre-release is in a range only
  * if the range names a pre-release of the same version.
  */
-export function rangeOf(text: string): semver.Range | null {
+export function parseVersionRange(text: string): semver.Range | null {
   return parsed(text).range;
 }
 
@@ -142,7 +142,7 @@ const compiled = new WeakMap<InstanceFilter, semver.Range | null>();
 
 /** Parses the version range of a filter that will be used for a long time, so that this happens only once. */
 export function compile(filter: InstanceFilter): void {
-  if (filter.version !== undefined) compiled.set(filter, rangeOf(filter.version));
+  if (filter.version !== undefined) compiled.set(filter, parseVersionRange(filter.version));
 }
 
 /**
@@ -154,7 +154,7 @@ export function isWithin(version: string, asked: string, filter?: InstanceFilter
   if (version === asked) return true;
   if (asked.includes('+') && /^\d[\w.+-]*$/.test(asked) && semver.valid(asked) !== null) return false;
   if (lastRange.text !== asked) {
-    lastRange = { text: asked, range: (filter && compiled.get(filter)) ?? rangeOf(asked), known: new Map() };
+    lastRange = { text: asked, range: (filter && compiled.get(filter)) ?? parseVersionRange(asked), known: new Map() };
   }
   const { range, known } = lastRange;
   let within = known.get(version);

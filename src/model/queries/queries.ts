@@ -61,7 +61,7 @@ export function parseInstanceFilter(raw: Raw, alsoAllowed: readonly string[] = [
     source: single(raw, 'source'),
     datacenter: single(raw, 'datacenter'),
     version: single(raw, 'version'),
-    metadata: metadataOf(raw),
+    metadata: parseMetadata(raw),
     services: repeated(raw, 'service', maxServices),
     name: single(raw, 'name'),
   } satisfies Readonly<Record<keyof InstanceFilter, unknown>>;
@@ -96,7 +96,7 @@ export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     environment: single(raw, 'environment'),
     version: optional(raw, 'version', exactVersion),
     datacenter: single(raw, 'datacenter'),
-    metadata: metadataOf(raw),
+    metadata: parseMetadata(raw),
     limit: optional(raw, 'limit', catalogLimit),
     cursor: single(raw, 'cursor'),
   } satisfies Readonly<Record<keyof CatalogQuery, unknown>>;
@@ -198,7 +198,7 @@ export function parseConsistency(value: unknown): Consistency {
 }
 
 /** Collects the metadata filters of a query. They are sorted by key, so that equal queries give equal objects. */
-function metadataOf(raw: Raw): Readonly<Record<string, string>> | undefined {
+function parseMetadata(raw: Raw): Readonly<Record<string, string>> | undefined {
   const conditions = new Map<string, string>();
   for (const name of Object.keys(raw)) {
     const isDirect = metadataParameters.includes(name);

@@ -2,7 +2,7 @@ import semver from 'semver';
 import { z } from 'zod';
 import { environmentName, instanceId, serviceName } from '../validation/registration-schemas.ts';
 import { parseCursor } from './cursor.ts';
-import { rangeOf } from './filters.ts';
+import { parseVersionRange } from './filters.ts';
 import { changeTypes, type FilterParameter, maxLimit } from './query-parameters.ts';
 
 /**
@@ -70,7 +70,7 @@ export const querySchemas = {
     .max(100, 'must have at most 100 characters')
     .refine((text) => !hasLostPlus(text), 'has a space before its build metadata. In a URL, write "+" as %2B')
     .refine(
-      (text) => rangeOf(text) !== null,
+      (text) => parseVersionRange(text) !== null,
       'must be a version such as "1.2.3" or a range such as "^1.2" or ">=2 <4"',
     ),
   region: text,
@@ -131,7 +131,7 @@ export const exactVersion = z
  */
 function hasLostPlus(text: string): boolean {
   if (text.length > 100 || !/^[\^~=v]?\d+\.\d+\.\d+(-[\w.-]+)? \w[\w.-]*$/.test(text)) return false;
-  const range = rangeOf(text);
+  const range = parseVersionRange(text);
   return range === null || semver.minVersion(range) === null;
 }
 

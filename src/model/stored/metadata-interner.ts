@@ -64,7 +64,7 @@ export class MetadataInterner {
     // The previous end is tried first: comparing is faster than hashing, and similar instances often register in a row.
     if (this.#last?.text === text) return this.#last;
     // Only the end's own copy of the text may become a key, because `text` can be a part of a large string.
-    const end = this.#known.peek(text) ?? endIn(text);
+    const end = this.#known.peek(text) ?? parseEnd(text);
     if (end && !this.#known.get(end.text)) this.#known.set(end.text, end);
     this.#last = end;
     return end;
@@ -89,7 +89,7 @@ export function parsedWithEnd(start: string, end: End): Registration {
 /**
  * Parses an end. Returns `null` if the text starts inside another field, or has fields besides `metadata` and `ttl`.
  */
-function endIn(text: string): End | null {
+function parseEnd(text: string): End | null {
   try {
     const { metadata, ttl, ...others } = JSON.parse(`{${text.slice(1)}`) as Partial<Registration>;
     if (!metadata || !ttl || Object.keys(others).length > 0) return null;

@@ -14,7 +14,7 @@ import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Status } from '../../model/records.ts';
 import { registrationFromJson } from '../../model/stored/logged-registration.ts';
 import { PackedRegistration, pack } from './packed-registration.ts';
-import { type Profile, profileIn } from './profiles.ts';
+import { type Profile, parseProfile } from './profiles.ts';
 import type { Row } from './rows.ts';
 
 const rowsPerBlock = 128;
@@ -158,7 +158,7 @@ export class ColumnDecoder {
     if (typeof id !== 'string' || (consulKeys !== undefined && !Array.isArray(consulKeys)))
       throw damaged('a row has no valid id');
     return new PackedRegistration({
-      profile: this.#shared(this.#profiles, block.profiles[at], profileIn),
+      profile: this.#shared(this.#profiles, block.profiles[at], parseProfile),
       end: this.#shared(this.#ends, block.ends[at], String),
       middle: this.#cut(block.middles[at] as number),
       id,

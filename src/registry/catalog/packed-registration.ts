@@ -19,7 +19,7 @@ import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
 import { positionOfEnd } from '../../model/stored/metadata-interner.ts';
 import { consulKeysOf } from './consul-keys.ts';
 import { type Cacheable, neverRead, type Objects, objectCache } from './object-cache.ts';
-import { type Profile, profileIn, profileTextOf } from './profiles.ts';
+import { type Profile, parseProfile, profileTextOf } from './profiles.ts';
 import { isSameVersion, withRegistration } from './renewal.ts';
 
 export type PackedFields = Pick<
@@ -197,7 +197,7 @@ function partsOf(registration: Registration, peers: Peers | undefined): Parts {
   const endAt = positionOfEnd(json) ?? json.length;
   const end = json.slice(endAt);
   return {
-    profile: peer?.profile ?? profileIn(profileText),
+    profile: peer?.profile ?? parseProfile(profileText),
     middle: json.slice(json.startsWith(head) ? head.length : 0, endAt),
     end: peer?.end === end ? peer.end : copyOf(end),
   };

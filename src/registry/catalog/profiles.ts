@@ -54,7 +54,7 @@ export function profileTextOf(registration: Registration): string {
 }
 
 /** @throws Error if the text is damaged */
-export function profileIn(text: string): Profile {
+export function parseProfile(text: string): Profile {
   const profile = Object.assign(parsed<Omit<Profile, 'text'>>(text), { text });
   const { name, version, interfaces, metadata, ttl } = profile;
   const hasParts = [interfaces, metadata, ttl].every((part) => typeof part === 'object' && part !== null);

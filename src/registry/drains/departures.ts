@@ -53,7 +53,7 @@ export function departureOf(instance: Instance, now: Now): Departure | null {
   };
 }
 
-export function departureIn(line: string): Departure {
+export function parseDeparture(line: string): Departure {
   const departure = parsed<Departure>(line);
   const { name, id, node, metadata, leaseId, lifeMs, atLeaseMs } = departure;
   checkCounts(leaseId, lifeMs, atLeaseMs, metadata?.min_up);

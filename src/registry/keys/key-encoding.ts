@@ -32,8 +32,8 @@ export function storedEntryOf({ key, value, flags, createIndex, modifyIndex, loc
   return { key, value: text, flags, createIndex, modifyIndex, lockIndex: lockIndex || undefined, session };
 }
 
-export function keyEntryIn(line: string): KeyEntry {
-  const { key, value, flags, createIndex, modifyIndex, lockIndex = 0, session } = fieldsIn(line);
+export function parseKeyEntry(line: string): KeyEntry {
+  const { key, value, flags, createIndex, modifyIndex, lockIndex = 0, session } = parseFields(line);
   const hasTexts = typeof key === 'string' && typeof value === 'string' && typeof flags === 'string';
   if (!hasTexts || !areFlags(flags) || !isIndex(createIndex) || !isIndex(modifyIndex)) throw damaged();
   if ((lockIndex !== 0 && !isIndex(lockIndex)) || (session !== undefined && typeof session !== 'string'))
@@ -42,14 +42,14 @@ export function keyEntryIn(line: string): KeyEntry {
   return { key, value: bytes, flags, createIndex, modifyIndex, lockIndex, ...(session && { session }) };
 }
 
-export function lockDelayIn(line: string): LockDelay {
-  const { key, untilMs } = fieldsIn(line);
+export function parseLockDelay(line: string): LockDelay {
+  const { key, untilMs } = parseFields(line);
   if (typeof key !== 'string' || !isIndex(untilMs)) throw damaged();
   return { key, untilMs };
 }
 
-export function keyDeletionIn(line: string): KeyDeletion {
-  const { key, isPrefix, index } = fieldsIn(line);
+export function parseKeyDeletion(line: string): KeyDeletion {
+  const { key, isPrefix, index } = parseFields(line);
   if (typeof key !== 'string' || typeof isPrefix !== 'boolean' || !isIndex(index)) throw damaged();
   return { key, isPrefix, index };
 }
@@ -65,7 +65,7 @@ export function stepsOf(result: KeysResult): readonly object[] {
   return result.outcome === 'applied' ? result.reports : result.failures;
 }
 
-function fieldsIn(line: string): Record<string, unknown> {
+function parseFields(line: string): Record<string, unknown> {
   try {
     return { ...JSON.parse(line) };
   } catch {

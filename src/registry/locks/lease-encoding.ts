@@ -57,11 +57,11 @@ export function checkClaim(claim: Omit<ClaimLockCommand, 'type' | 'queue' | 'max
 }
 
 /** Decodes a line of a snapshot. The error does not quote the line, because the ids of claims and sessions are secrets. */
-export function bareLeaseIn(line: string): BareLease {
+export function parseBareLease(line: string): BareLease {
   try {
     const lease: BareLease = JSON.parse(line);
     const { leaseId, lifeMs, renewedAtMs, renewedIndex } = lease;
-    const counts = [leaseId, lifeMs === null ? 0 : lifeMs, renewedAtMs, renewedIndex, ...checkedCountsOf(lease)];
+    const counts = [leaseId, lifeMs === null ? 0 : lifeMs, renewedAtMs, renewedIndex, ...validateCounts(lease)];
     if (counts.every((count) => Number.isSafeInteger(count) && count >= 0)) return lease;
   } catch {
     // The error below covers this case too.
@@ -70,7 +70,7 @@ export function bareLeaseIn(line: string): BareLease {
 }
 
 /** Validates what belongs to the kind of the lease, and returns its values that must be whole numbers. */
-function checkedCountsOf(lease: BareLease): readonly number[] {
+function validateCounts(lease: BareLease): readonly number[] {
   switch (lease.kind) {
     case 'session':
       checkSession(lease.session);

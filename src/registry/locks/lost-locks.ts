@@ -53,7 +53,7 @@ export function sessionNodesOf(registration: Registration): string[] {
   return names.flatMap((name) => name?.toLowerCase() ?? []);
 }
 
-export function lostLockIn(line: string): LostLock {
+export function parseLostLock(line: string): LostLock {
   const lost = parsed<LostLock>(line);
   checkCounts(lost.atLeaseMs, lost.atWallMs);
   if (typeof lost.node === 'string') return lost;

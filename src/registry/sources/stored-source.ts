@@ -112,7 +112,7 @@ export function checkProgress({ position = 0, omitted }: HolderProgress): void {
 }
 
 /** Decodes a line of a snapshot. */
-export function sourceIn(line: string): StoredSource {
+export function parseSourceLine(line: string): StoredSource {
   try {
     const source: StoredSource = JSON.parse(line);
     const { expiryId, deadlinesIndex, holder, syncedAtMs, syncedWallMs, trustedAtMs, isStale } = source;

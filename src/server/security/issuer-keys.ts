@@ -5,13 +5,13 @@ import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { datesAdvice } from '../../base/trust.ts';
 import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
-import { textOf } from '../../client/rest/requests.ts';
+import { readText } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { IssuerState } from '../../model/access/issuers.ts';
 import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
-import { jsonMapIn, signingKeysIn } from './key-set.ts';
+import { parseJsonMap, parseSigningKeys } from './key-set.ts';
 
 const refreshEveryMs = 60_000;
 
@@ -130,7 +130,7 @@ export class IssuerKeys {
   }
 
   #use(text: string): void {
-    const keys = signingKeysIn(text, this.#issuer.issuer);
+    const keys = parseSigningKeys(text, this.#issuer.issuer);
     this.keys = createLocalJWKSet({ keys });
     this.#text = text;
     this.#published = new Set(keys.map(numberOf));
@@ -140,7 +140,7 @@ export class IssuerKeys {
   async #discover(): Promise<string> {
     const { issuer, 'token-file': tokenFile } = this.#issuer;
     const address = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-    const document = jsonMapIn(await this.#get(address));
+    const document = parseJsonMap(await this.#get(address));
     if (!document) throw new Error(`${address} is not an OpenID configuration. Correct "issuer", or set "keys".`);
     if (document.issuer !== issuer) {
       const named =
@@ -175,7 +175,7 @@ export class IssuerKeys {
       const advice = datesAdvice(cause);
       throw new Unreachable(`${url}: ${cause}${advice && `.${advice}`}`);
     });
-    const text = await textOf(response, signal);
+    const text = await readText(response, signal);
     if (response.ok) return text;
     const Failure = response.status >= 500 ? Unreachable : [401, 403].includes(response.status) ? Denied : Error;
     throw new Failure(`${url} responded with status ${response.status}.`);

@@ -3,7 +3,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import { isMap } from '../../config/security/jwt-claims.ts';
 
 /** Returns `null` unless the text is a JSON object. The error of the parser would quote the text, which could be a secret. */
-export function jsonMapIn(text: string): Readonly<Record<string, unknown>> | null {
+export function parseJsonMap(text: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(text);
     return isMap(value) ? value : null;
@@ -16,9 +16,9 @@ export function jsonMapIn(text: string): Readonly<Record<string, unknown>> | nul
  * Returns the keys that sign JWTs, from a JWK set, a SPIFFE bundle, or the bundles that spiffe-helper writes.
  * @throws Error that names the accepted formats
  */
-export function signingKeysIn(text: string, issuer: string): JWK[] {
-  const document = jsonMapIn(text) ?? {};
-  const keys = document.keys ?? bundleOf(document, issuer)?.keys;
+export function parseSigningKeys(text: string, issuer: string): JWK[] {
+  const document = parseJsonMap(text) ?? {};
+  const keys = document.keys ?? parseBundle(document, issuer)?.keys;
   if (!Array.isArray(keys) || !keys.every(isMap)) {
     throw new Error(
       'The keys have an unknown format. Give a JWK set, {"keys": […]}, or the JWT bundles of spiffe-helper, {"DOMAIN": "BASE64"}.',
@@ -31,12 +31,12 @@ export function signingKeysIn(text: string, issuer: string): JWK[] {
 }
 
 /** The file of spiffe-helper also has the bundles of federated trust domains, whose keys must not sign for this issuer. */
-function bundleOf(
+function parseBundle(
   document: Readonly<Record<string, unknown>>,
   issuer: string,
 ): Readonly<Record<string, unknown>> | null {
   const bundles = Object.entries(document).flatMap(([name, encoded]) => {
-    const bundle = typeof encoded === 'string' && jsonMapIn(Buffer.from(encoded, 'base64').toString());
+    const bundle = typeof encoded === 'string' && parseJsonMap(Buffer.from(encoded, 'base64').toString());
     return bundle ? { domain: `spiffe://${name.replace(/^spiffe:\/\//, '')}`, bundle } : [];
   });
   if (bundles.length === 0) return null;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { JWTPayload } from 'jose';
 import type { Logger } from 'pino';
-import { claimedIssuerOf } from '../../api/access/claimed-issuer.ts';
+import { parseClaimedIssuer } from '../../api/access/claimed-issuer.ts';
 import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
 import { hashOf } from '../../api/access/secrets.ts';
 import type { Eventually } from '../../base/eventually.ts';
@@ -52,7 +52,7 @@ export class Workloads implements WorkloadIssuers {
   }
 
   identify(token: string): Eventually<Identity> | null {
-    const issuer = claimedIssuerOf(token) ?? '';
+    const issuer = parseClaimedIssuer(token) ?? '';
     const keys = this.#keys.get(issuer);
     if (!keys) return null;
     return this.#verified.get(hashOf(token)) ?? this.#verify(token, issuer, keys);

@@ -8,7 +8,7 @@ import { OpenIdClient, type UserInfoTokens } from './openid-client.ts';
 const defaultScopes = ['profile', 'email'];
 
 /** Returns the sign-in through the issuers of the rules that have a `client-id`, or `undefined` if no rule has one. */
-export function signInOf(
+export function createSignIn(
   rules: readonly JwtIssuer[],
   tokens: UserInfoTokens,
   logger: Logger,

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { Ending } from '../../client/calls/ending.ts';
 import { caIn } from '../../client/calls/member.ts';
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
-import { type FetchOptions, failureOf, type OutgoingRequest, send, textOf } from '../../client/rest/requests.ts';
+import { type FetchOptions, failureOf, type OutgoingRequest, readText, send } from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { OriginError } from '../origin-error.ts';
 
@@ -54,7 +54,7 @@ export class ConsulApi {
     const ending = new Ending([signal], timeoutMs);
     const exchange = async () => {
       const response = await sendExactly(url, request, this.#options, ending.signal);
-      return { status: response.status, text: await textOf(response, ending.signal), headers: response.headers };
+      return { status: response.status, text: await readText(response, ending.signal), headers: response.headers };
     };
     const outcome: ConsulResponse | RegistryError = await exchange()
       .catch((error: unknown) => failureOf(url, error, timeoutMs))
@@ -89,7 +89,7 @@ export class ConsulApi {
 
   /** @returns `null` if the response does not fit the schema. @throws OriginError as `call` does */
   async read<T>(path: string, schema: z.ZodType<T>): Promise<T | null> {
-    return bodyOf(await this.call({ method: 'GET', path }), schema);
+    return readBody(await this.call({ method: 'GET', path }), schema);
   }
 }
 
@@ -109,7 +109,7 @@ function sendExactly(
 }
 
 /** @returns `null` unless the response is a success with JSON that fits the schema */
-export function bodyOf<T>({ status, text }: ConsulResponse, schema: z.ZodType<T>): T | null {
+export function readBody<T>({ status, text }: ConsulResponse, schema: z.ZodType<T>): T | null {
   try {
     return status === 200 ? schema.parse(JSON.parse(text)) : null;
   } catch {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../consul/imported.ts';
 import { OriginError } from '../origin-error.ts';
-import { bodyOf, type ConsulApi, exampleConsulUrl } from './consul-api.ts';
+import { type ConsulApi, exampleConsulUrl, readBody } from './consul-api.ts';
 
 export interface Indexed<T> {
   readonly value: T;
@@ -31,7 +31,7 @@ export class ConsulReads {
     // Consul can refuse this request, because it needs a right of its own. Manifest needs only the right to read.
     const self = await this.#api.send({ method: 'GET', path: '/v1/agent/self' }, { signal: this.#signal });
     if (self.status !== 403) this.#api.throwIfUnusable(self);
-    if (bodyOf(self, z.object({ Manifest: z.object({}) }))) {
+    if (readBody(self, z.object({ Manifest: z.object({}) }))) {
       const message = `${this.#api.url} is a member of Manifest, so the sync would copy its own copies`;
       throw new OriginError(message, 'misconfigured', 'give the address of Consul, and name the registry with --url');
     }
@@ -64,7 +64,7 @@ export class ConsulReads {
     if (response.headers?.get('x-consul-knownleader') === 'false') {
       throw new OriginError(`${this.#api.url} has no leader`, 'unavailable');
     }
-    const value = bodyOf(response, schema);
+    const value = readBody(response, schema);
     if (value !== null) return { value, index: Math.max(1, Number(response.headers?.get('x-consul-index')) || 1) };
     const message = `${this.#api.url} responded to ${path}, but not as Consul does`;
     throw new OriginError(message, 'unexpected', `give the address of its HTTP API, such as ${exampleConsulUrl}`);

@@ -198,19 +198,19 @@ export function accessInKubeconfig(files: readonly string[], givenContext?: stri
   }
   const access = {
     server: baseOf(new URL(server)),
-    ca: pemOf(cluster, 'certificate-authority', clusterEntry.file),
+    ca: readPem(cluster, 'certificate-authority', clusterEntry.file),
     serverName: cluster['tls-server-name'] || undefined,
     description,
   };
   // Like kubectl, the sync prefers a token or a certificate to the plugin.
   if (user.exec && !(user.token || user.tokenFile || user['client-certificate'] || user['client-certificate-data'])) {
     const config = cluster.extensions?.find(({ name }) => name === pluginExtension)?.extension;
-    return { ...access, credentials: () => ({}), plugin: pluginOf(user.exec, userEntry.file, access, config) };
+    return { ...access, credentials: () => ({}), plugin: parsePlugin(user.exec, userEntry.file, access, config) };
   }
   const credentials = (): KubeCredentials => {
     const tokenFile = user.tokenFile && resolve(dirname(userEntry.file), user.tokenFile);
     const token = tokenFile ? readSavedFile(tokenFile, 'the tokenFile') : user.token;
-    const [cert, key] = ['client-certificate', 'client-key'].map((name) => pemOf(user, name, userEntry.file));
+    const [cert, key] = ['client-certificate', 'client-key'].map((name) => readPem(user, name, userEntry.file));
     if (cert ? key : token?.trim()) return { token: token?.trim(), cert, key };
     throw invalid(`${description} has neither a token nor a client certificate with its key`, useAccount);
   };
@@ -228,7 +228,7 @@ function localProxyOf(server: string): URL | null {
 }
 
 /** @param config the content of the cluster's extension for plugins */
-function pluginOf(
+function parsePlugin(
   { command, args, env, apiVersion, installHint, interactiveMode, provideClusterInfo }: z.infer<typeof execSettings>,
   configFile: string,
   { server, ca, serverName, description }: Omit<ClusterAccess, 'credentials'>,
@@ -262,7 +262,7 @@ function pluginOf(
 }
 
 /** Returns the PEM text from the setting `NAME-data`, or from the file in `NAME`, which is relative to the kubeconfig. */
-function pemOf(settings: Readonly<Record<string, unknown>>, name: string, configFile: string): string | undefined {
+function readPem(settings: Readonly<Record<string, unknown>>, name: string, configFile: string): string | undefined {
   const [data, file] = [settings[`${name}-data`], settings[name]];
   if (!data && !file) return undefined;
   const pem = data

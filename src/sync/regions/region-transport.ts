@@ -5,7 +5,7 @@
  */
 
 import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
-import { failureOf, partsOf, read, send, textOf } from '../../client/rest/requests.ts';
+import { failureOf, partsOf, read, readText, send } from '../../client/rest/requests.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { isErrorCode, RegistryError } from '../../model/errors.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
@@ -41,7 +41,7 @@ async function* watch(
   try {
     const response = await send(url, { method: 'GET', path: '/v1/watch', query, headers }, { ...options, ca }, signal);
     if (!response.body || !response.headers.get('content-type')?.startsWith('text/event-stream')) {
-      read(url, response, await textOf(response, signal));
+      read(url, response, await readText(response, signal));
       throw new RegistryError('not_found', `${url} is not a registry. Use the REST address of a member.`);
     }
     yield* eventsIn(partsOf(response.body, signal));
@@ -64,7 +64,7 @@ export async function* eventsIn(parts: AsyncIterable<Uint8Array>): AsyncGenerato
       const [prefix, field] = /^(event|id|data): ?/.exec(line) ?? [];
       if (prefix && field) fields[field] = line.slice(prefix.length).trimEnd();
       else if (line === '' || line === '\r') {
-        const event = eventOf(fields);
+        const event = parseEvent(fields);
         fields = {};
         if (event) yield event;
       }
@@ -74,23 +74,23 @@ export async function* eventsIn(parts: AsyncIterable<Uint8Array>): AsyncGenerato
 }
 
 /** Returns `null` for a type of event that the sync does not need. */
-function eventOf({ event: type, id, data = '' }: Readonly<Record<string, string>>): WatchEvent | null {
+function parseEvent({ event: type, id, data = '' }: Readonly<Record<string, string>>): WatchEvent | null {
   switch (type) {
     case 'registered':
     case 'updated':
     case 'status':
     case 'deregistered':
     case 'expired':
-      return { type, revision: revisionIn(Number(id)), record: recordIn(data) } satisfies ChangeEvent;
+      return { type, revision: parseRevision(Number(id)), record: parseRecord(data) } satisfies ChangeEvent;
     case 'current':
-      return { type, record: recordIn(data) } as WatchEvent;
+      return { type, record: parseRecord(data) } as WatchEvent;
     case 'compacted': {
       const { revision, new_cluster } = JSON.parse(data);
-      return { type, revision: revisionIn(revision), new_cluster: new_cluster === true || undefined };
+      return { type, revision: parseRevision(revision), new_cluster: new_cluster === true || undefined };
     }
     case 'synced':
     case 'progress':
-      return { type, revision: revisionIn(JSON.parse(data).revision) };
+      return { type, revision: parseRevision(JSON.parse(data).revision) };
     case 'closed': {
       const { error, message } = JSON.parse(data);
       throw new RegistryError(isErrorCode(error) ? error : 'service_unavailable', String(message));
@@ -101,12 +101,12 @@ function eventOf({ event: type, id, data = '' }: Readonly<Record<string, string>
 }
 
 /** @throws Error if the value is no revision, because the watch could not be resumed from it */
-function revisionIn(value: unknown): number {
+function parseRevision(value: unknown): number {
   if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number;
   throw new Error('event without a valid revision');
 }
 
-function recordIn(data: string): RegionRecord {
+function parseRecord(data: string): RegionRecord {
   if (data.length > maxLineCharacters / 2) return unreadable(data, 'The event is too large.');
   try {
     const record = JSON.parse(data);

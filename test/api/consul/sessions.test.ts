@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parseSessionBody, termsOf } from '../../../src/consul/session-body.ts';
+import { parseSessionBody, parseTerms } from '../../../src/consul/session-body.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call } from '../../harness/rest.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 
 test('a session lasts twice its TTL, as Patroni expects', () => {
-  expect(termsOf(parseSessionBody({ ttl: '15.0s' }))).toMatchObject({ ttlText: '15.0s', lifeMs: 30_000 });
-  expect(termsOf(parseSessionBody({ Checks: [] })).lifeMs).toBeNull();
+  expect(parseTerms(parseSessionBody({ ttl: '15.0s' }))).toMatchObject({ ttlText: '15.0s', lifeMs: 30_000 });
+  expect(parseTerms(parseSessionBody({ Checks: [] })).lifeMs).toBeNull();
 });
 
 test.each([

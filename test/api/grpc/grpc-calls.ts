@@ -2,7 +2,7 @@ import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { Client, credentials, Metadata, type MethodDefinition, type ServiceError, type status } from '@grpc/grpc-js';
 import type { RegistryError } from '../../../src/model/errors.ts';
 import { fromTrailer } from '../../../src/wire/error-detail.ts';
-import { methodOf } from '../../../src/wire/protocol.ts';
+import { findMethod } from '../../../src/wire/protocol.ts';
 
 export type GrpcAnswer =
   | { readonly response: Record<string, unknown>; readonly trailer: Metadata }
@@ -86,5 +86,5 @@ export function metadataOf(values: Readonly<Record<string, string>>): Metadata {
 /** @param path such as `manifest.v1.Registry/Register` */
 export function definitionOf(path: string): MethodDefinition<object, Record<string, unknown>> {
   const [service = '', method = ''] = path.split('/');
-  return methodOf(service, method);
+  return findMethod(service, method);
 }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { docsPage, withAddress } from '../../../src/api/rest/docs-page.ts';
-import { curlOf, parameterOf } from '../../../src/api/rest/request-example.ts';
+import { curlOf, resolveParameter } from '../../../src/api/rest/request-example.ts';
 import { type HttpAnswer, send } from '../http.ts';
 import { type RestTestServer, startInside } from '../servers.ts';
 import { Documented } from './documented.ts';
@@ -40,7 +40,7 @@ test('has every operation with its methods, paths, parameters and answers, and e
   for (const { method, path, operation } of documented.operations) {
     const [, section = ''] = page.text.split(`<section id="${operation.operationId}">`);
     const own = textOf(section.split('</section>', 1)[0] ?? '');
-    const parameters = operation.parameters.map((each) => parameterOf(documented.document, each).name);
+    const parameters = operation.parameters.map((each) => resolveParameter(documented.document, each).name);
     for (const part of [
       method,
       path,

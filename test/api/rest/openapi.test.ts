@@ -7,7 +7,7 @@ import { errorTable } from '../../../src/api/error-table.ts';
 import { examples } from '../../../src/api/rest/contract/examples.ts';
 import type { OpenApiParameter } from '../../../src/api/rest/contract/openapi.ts';
 import { enrolNode } from '../../../src/api/rest/contract/token-operations.ts';
-import { exampleOf, parameterOf } from '../../../src/api/rest/request-example.ts';
+import { exampleOf, resolveParameter } from '../../../src/api/rest/request-example.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import type { NodeInvitationService } from '../../../src/model/access/node-invitations.ts';
 import { type ErrorCode, RegistryError } from '../../../src/model/errors.ts';
@@ -69,7 +69,7 @@ async function ask(request: HttpRequest): Promise<HttpAnswer> {
 
 function parametersAt(request: HttpRequest): readonly OpenApiParameter[] {
   const operation = documented.operationOf(request.method ?? 'GET', request.path.split('?', 1)[0] ?? '');
-  return (operation?.parameters ?? []).map((each) => parameterOf(documented.document, each));
+  return (operation?.parameters ?? []).map((each) => resolveParameter(documented.document, each));
 }
 
 test('is a document of OpenAPI 3.1, the same from a gateway that stands alone', async () => {
@@ -165,7 +165,7 @@ test('has a valid example of every successful response in JSON', () => {
 
 test('has examples of parameters that match their schema, because generators use them as values', () => {
   for (const { operation } of documented.operations) {
-    for (const parameter of operation.parameters.map((each) => parameterOf(documented.document, each))) {
+    for (const parameter of operation.parameters.map((each) => resolveParameter(documented.document, each))) {
       if (parameter.example === undefined) continue;
       expect(documented.problem(parameter.schema, parameter.example), parameter.name).toBeNull();
     }

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
-import { heirOf } from '../../../src/cli/drain/succession.ts';
+import { findHeir } from '../../../src/cli/drain/succession.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
@@ -84,7 +84,7 @@ it('a peer that has returned from its own restart is no heir', async () => {
   await client.setMaintenance({ name, id: 'older', draining: true });
   await stop('newer');
   await start('newer');
-  expect(await heirOf(client, { name, id: 'older' })).toEqual({ name, id: 'older' });
+  expect(await findHeir(client, { name, id: 'older' })).toEqual({ name, id: 'older' });
 });
 
 it('restarts with the first id follow each successor', async () => {

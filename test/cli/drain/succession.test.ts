@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { heirOf } from '../../../src/cli/drain/succession.ts';
+import { findHeir } from '../../../src/cli/drain/succession.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 let registry: ScriptedRegistry;
@@ -75,9 +75,9 @@ it.each([
   registry.failRestart('b-1');
   start('b-new', 1, 80, { draining });
   registry.change('b-new', { draining: true });
-  expect(await heirOf(registry.client, key)).toMatchObject({ id });
+  expect(await findHeir(registry.client, key)).toMatchObject({ id });
   registry.deregister('b-1');
-  expect(await heirOf(registry.client, key)).toMatchObject({ id });
+  expect(await findHeir(registry.client, key)).toMatchObject({ id });
 });
 
 it('an old id that will never expire is named', async () => {

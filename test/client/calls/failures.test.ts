@@ -7,8 +7,8 @@ import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { RegistryError } from '../../../src/client/index.ts';
-import { eventsIn } from '../../../src/client/rest/events.ts';
-import { textOf } from '../../../src/client/rest/requests.ts';
+import { parseEvents } from '../../../src/client/rest/events.ts';
+import { readText } from '../../../src/client/rest/requests.ts';
 import { restTransport } from '../../../src/client/rest/rest-member.ts';
 import { issuePeerCertificates } from '../../../src/transport/tls/peer-certificates.ts';
 import { validRegistration } from '../../api/bad-input-cases.ts';
@@ -47,7 +47,7 @@ test('a small compressed response cannot fill the memory', { timeout: 300_000 },
 test('a body that does not end when its signal is aborted is not waited for', async () => {
   const body = new ReadableStream<Uint8Array>({ start: (controller) => controller.enqueue(Buffer.from('{')) });
   const end = new AbortController();
-  const reading = [textOf(new Response(body), end.signal), eventsIn(new ReadableStream(), end.signal).next()];
+  const reading = [readText(new Response(body), end.signal), parseEvents(new ReadableStream(), end.signal).next()];
   setImmediate(() => end.abort(new Error('The time is up.')));
   for (const each of reading) expect(await failureOf(each)).toMatchObject({ message: 'The time is up.' });
 });

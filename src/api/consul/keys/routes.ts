@@ -90,7 +90,7 @@ function refuseTogether(request: RestRequest, names: readonly string[]): void {
 }
 
 /** A value that is not a number gets status 400, where Consul 1.7.3 returns 500. */
-function digitsOf(request: RestRequest, name: 'cas' | 'flags'): string {
+function parseDigits(request: RestRequest, name: 'cas' | 'flags'): string {
   const digits = unsigned64(valuesOf(request, name)[0] ?? '0');
   if (digits !== null) return digits;
   throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use a whole number from 0 to 2^64 - 1.`);
@@ -128,12 +128,12 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
 function putStepOf(request: RestRequest, key: string): KeyOperation {
   requireKey(key);
   refuseTogether(request, ['cas', 'acquire', 'release']);
-  const written = { key, value: bodyOf(request), flags: digitsOf(request, 'flags') };
+  const written = { key, value: bodyOf(request), flags: parseDigits(request, 'flags') };
   const [[acquire], [release]] = [valuesOf(request, 'acquire'), valuesOf(request, 'release')];
   if (acquire !== undefined) return { verb: 'lock', ...written, session: sessionIdOf(acquire) };
   if (release !== undefined) return { verb: 'unlock', ...written, session: sessionIdOf(release) };
   if (!has(request, 'cas')) return { verb: 'set', ...written };
-  return { verb: 'cas', ...written, index: indexOf(digitsOf(request, 'cas')) };
+  return { verb: 'cas', ...written, index: indexOf(parseDigits(request, 'cas')) };
 }
 
 function deleteStepOf(request: RestRequest, key: string): KeyOperation {
@@ -141,7 +141,7 @@ function deleteStepOf(request: RestRequest, key: string): KeyOperation {
   if (has(request, 'recurse')) return { verb: 'delete-tree', key };
   requireKey(key);
   if (!has(request, 'cas')) return { verb: 'delete', key };
-  return { verb: 'delete-cas', key, index: indexOf(digitsOf(request, 'cas')) };
+  return { verb: 'delete-cas', key, index: indexOf(parseDigits(request, 'cas')) };
 }
 
 async function runTransaction(request: RestRequest, reply: RestReply): Promise<void> {

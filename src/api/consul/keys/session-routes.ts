@@ -7,10 +7,10 @@ import { parseJsonBody } from '../../http/json-body.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
 import { type Operation, operations } from '../../operations.ts';
 import {
-  agentOf,
-  hostedNodeOf,
   localFreshnessOf,
+  parseHostedNode,
   refuseOtherDatacenter,
+  resolveAgent,
   restOfPath,
   sendText,
   setIndexHeaders,
@@ -40,18 +40,20 @@ export function sessionRoutes(options: CompatOptions): ServedRoute[] {
       sendList(reply, found.sessions, sessionJson);
     });
   return [
-    write('create', operations.createSession, (request, reply) => create(request, reply, agentOf(request, options))),
+    write('create', operations.createSession, (request, reply) =>
+      create(request, reply, resolveAgent(request, options)),
+    ),
     write('renew/*', operations.renewSession, async (request, reply) => {
-      const id = idIn(request);
+      const id = parseId(request);
       const session = await request.call.run(operations.renewSession, id);
       if (session) sendList(reply, [session], sessionJson);
       else sendText(reply, 404, `Session id '${id}' not found. The session has ended, so create a new one.`);
     }),
     write('destroy/*', operations.destroySession, async (request, reply) => {
-      await request.call.run(operations.destroySession, idIn(request));
+      await request.call.run(operations.destroySession, parseId(request));
       reply.type('application/json').send(Buffer.from('true'));
     }),
-    read('info/*', (request) => ({ id: idIn(request) })),
+    read('info/*', (request) => ({ id: parseId(request) })),
     read('node/*', (request) => ({ node: restOfPath(request, 'node name') })),
     read('list', () => ({})),
   ];
@@ -61,7 +63,7 @@ async function create(request: RestRequest, reply: RestReply, agent: string): Pr
   const input = {
     ...parseSessionBody(parseJsonBody(bodyOf(request))),
     agent,
-    isOfHostAgent: hostedNodeOf(request) !== undefined,
+    isOfHostAgent: parseHostedNode(request) !== undefined,
     claim: valuesOf(request, claimParameter)[0],
   };
   let session: Session;
@@ -76,7 +78,7 @@ async function create(request: RestRequest, reply: RestReply, agent: string): Pr
   reply.type('application/json').send(Buffer.from(JSON.stringify({ ID: session.id })));
 }
 
-function idIn(request: RestRequest): string {
+function parseId(request: RestRequest): string {
   const id = restOfPath(request, 'session').toLowerCase();
   // Consul does not check where the hyphens are, so such an id is valid and names no session.
   if (/^[\da-f-]{36}$/.test(id)) return id;

@@ -66,7 +66,7 @@ export function parseTransaction(body: Buffer): KeyOperation[] {
   return steps.map((step, position) => {
     const place = `Operation ${position}`;
     const fields = fieldsOfStep(step, place);
-    return operationOf(fields, place, (name) => {
+    return parseOperation(fields, place, (name) => {
       const number = fields[name] ?? 0;
       let text = typeof number === 'number' ? String(number) : '';
       if (text !== '' && !Number.isSafeInteger(number)) {
@@ -90,9 +90,9 @@ function withNumbersAsText(body: Buffer): readonly unknown[] {
 type StepFields = Partial<Record<(typeof stepFields)[number], unknown>>;
 
 function fieldsOfStep(step: unknown, place: string): StepFields {
-  const { KV, ...others } = fieldsOf(step, stepKinds, place);
+  const { KV, ...others } = parseFields(step, stepKinds, place);
   const [other] = Object.keys(others);
-  if (other === undefined) return fieldsOf(KV, stepFields, `${place}: KV`);
+  if (other === undefined) return parseFields(KV, stepFields, `${place}: KV`);
   throw new RegistryError(
     'not_found',
     `${place}: Manifest supports only KV operations in a transaction, and no ${other} operations. See docs/keys.md.`,
@@ -100,7 +100,7 @@ function fieldsOfStep(step: unknown, place: string): StepFields {
 }
 
 /** The names of fields ignore case, `null` counts as absent, and an unknown field is an error, as in Consul. */
-function fieldsOf<Name extends string>(
+function parseFields<Name extends string>(
   object: unknown,
   names: readonly Name[],
   place: string,
@@ -119,7 +119,11 @@ function fieldsOf<Name extends string>(
   return fields;
 }
 
-function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags' | 'Index') => string): KeyOperation {
+function parseOperation(
+  fields: StepFields,
+  place: string,
+  digitsOf: (name: 'Flags' | 'Index') => string,
+): KeyOperation {
   const { Verb, Key: key = '', Value = '', Session = '' } = fields;
   const verb = keyVerbs.find((each) => each === Verb);
   if (!verb) throw invalid(`${place}: Verb must be one of ${keyVerbs.join(', ')}.`);
@@ -127,7 +131,7 @@ function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags'
   for (const field of ['Namespace', 'Partition'] as const) {
     refuseOtherNamespace(fields[field], `${field} in ${place.toLowerCase()}`);
   }
-  const [value, flags, index] = [bytesOf(Value, place), digitsOf('Flags'), indexOf(digitsOf('Index'))];
+  const [value, flags, index] = [parseBytes(Value, place), digitsOf('Flags'), indexOf(digitsOf('Index'))];
   if (typeof Session !== 'string') throw invalid(`${place}: Session must be the ID of a session.`);
   if (verb === 'lock' || verb === 'unlock') return { verb, key, value, flags, session: sessionIdOf(Session) };
   if (verb === 'check-session') return { verb, key, session: sessionIdOf(Session) };
@@ -138,7 +142,7 @@ function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags'
 }
 
 /** `Buffer.from` skips characters that are not base64, so the text is checked first. Consul ignores line breaks. */
-function bytesOf(value: unknown, place: string): Buffer {
+function parseBytes(value: unknown, place: string): Buffer {
   const text = typeof value === 'string' ? value.replace(/[\r\n]+/g, '') : null;
   if (text === null || text.length % 4 !== 0 || /[^A-Za-z0-9+/]/.test(text.replace(/==?$/, ''))) {
     throw invalid(`${place}: Value must be base64 with padding, such as "eA==".`);

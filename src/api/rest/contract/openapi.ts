@@ -172,7 +172,7 @@ function describeOperation(
     tags: [group],
     summary,
     description: text,
-    parameters: parametersOf(endpoint, parameters),
+    parameters: buildParameters(endpoint, parameters),
     ...(body
       ? {
           requestBody: {
@@ -240,7 +240,7 @@ function queryParameter(name: QueryParameter): OpenApiParameter {
   return { ...shared, name: 'metadata', style: 'form', explode: true, schema };
 }
 
-function parametersOf(
+function buildParameters(
   { path, query = [], headers = [], limit, ownParameters = [], example = {} }: ApiEndpoint,
   parameters: Parameters,
 ): OpenApiOperation['parameters'] {

@@ -2,8 +2,8 @@ import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { AuditEntry, AuditPage } from '../../../model/access/audit.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
-import { wholeNumberOf } from '../../options/flag-values.ts';
-import { timeExamples, timeMsOf } from '../../options/points-in-time.ts';
+import { parseWholeNumber } from '../../options/flag-values.ts';
+import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
@@ -60,8 +60,8 @@ ${exitCodesHelp}`,
 
 /** Reads pages until --limit is reached, and returns them as one page. */
 async function latestEntries(flags: AuditFlags): Promise<AuditPage> {
-  const limit = wholeNumberOf(flags.limit, '--limit', 1);
-  const since = flags.since === undefined ? {} : { since: new Date(timeMsOf(flags.since, '--since')).toISOString() };
+  const limit = parseWholeNumber(flags.limit, '--limit', 1);
+  const since = flags.since === undefined ? {} : { since: new Date(parseTimeMs(flags.since, '--since')).toISOString() };
   const entries: AuditEntry[] = [];
   let next: number | undefined;
   do {

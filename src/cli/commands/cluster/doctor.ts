@@ -5,13 +5,13 @@ import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
 import { pastLinksOfRoot } from '../../../config/root-links.ts';
-import { bodyOf, ConsulApi } from '../../../sync/consul/consul-api.ts';
+import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';
 import { metaChecks } from '../../cluster/meta-checks.ts';
 import { nameChecks } from '../../cluster/name-checks.ts';
-import { addConnectionOptions, type ConnectionFlags, caOf } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { addConnectionOptions, type ConnectionFlags, readCa } from '../../options/connection-options.ts';
+import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, renderData, renderTable, toJson } from '../../terminal/output.ts';
@@ -51,14 +51,14 @@ ${exitCodesHelp}`,
 }
 
 async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
-  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
   const given = await viewsOf(flags, timeoutMs);
   // If no member responded, `survey` throws. The bundle is written first, so that a bug report at least has the errors.
   if (flags.bundle !== undefined && given.every(({ status }) => status === null))
     await writeBundle(flags.bundle, [], given);
   const all = await survey(given, flags, timeoutMs);
   const apiAt = ({ address, options }: StatusView): ConsulApi =>
-    new ConsulApi([address], { ...options, ca: caOf(flags) }, 'use a token that may read');
+    new ConsulApi([address], { ...options, ca: readCa(flags) }, 'use a token that may read');
   const [first] = all.verified;
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
   const findings = checksOf(all, isThroughAgent);
@@ -72,7 +72,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
 
 async function isAgent(api: ConsulApi): Promise<boolean> {
   const self = z.object({ Config: z.object({ Server: z.boolean() }) });
-  return bodyOf(await api.attempt({ method: 'GET', path: '/v1/agent/self' }), self)?.Config.Server === false;
+  return readBody(await api.attempt({ method: 'GET', path: '/v1/agent/self' }), self)?.Config.Server === false;
 }
 
 async function writeBundle(

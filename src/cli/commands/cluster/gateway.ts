@@ -7,7 +7,7 @@ import { createLogger } from '../../../config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
 import { variableOf } from '../../../config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
-import { caOf, caOption } from '../../options/connection-options.ts';
+import { caOption, readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -100,7 +100,7 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
   const { tlsCert, tlsKey } = flags;
   if (!tlsCert !== !tlsKey) problems.push('--tls-cert and --tls-key: give both the certificate and its key');
   if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
-  return { ...options, ca: caOf(flags), tlsCert, tlsKey };
+  return { ...options, ca: readCa(flags), tlsCert, tlsKey };
 }
 
 async function gateway(options: GatewayOptions): Promise<void> {

@@ -16,7 +16,7 @@ import { initialMembership } from '../../../raft/membership.ts';
 import { parseAddress } from '../../../transport/address.ts';
 import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
 import {
-  bestOf,
+  chooseBestView,
   isFromRemovedMember,
   maxWaitMs,
   renderRemoval,
@@ -231,8 +231,8 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
  * Returns the most reliable status among the responses.
  * @throws CommandError if only removed members responded, because their list of members is out of date
  */
-function clusterIn(views: readonly StatusView[], url: string): ClusterStatus {
-  const status = bestOf(views, url);
+function findCluster(views: readonly StatusView[], url: string): ClusterStatus {
+  const status = chooseBestView(views, url);
   if (!isFromRemovedMember(status)) return status;
   throw new CommandError(
     `${status.node} was removed from the cluster`,
@@ -243,7 +243,7 @@ function clusterIn(views: readonly StatusView[], url: string): ClusterStatus {
 
 async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
   const views = await viewsOf(flags, maxWaitMs);
-  const status = clusterIn(views, flags.url);
+  const status = findCluster(views, flags.url);
   const known = status.members.find((member) => member.id === id);
   if (!known) {
     const ids = status.members.map((member) => member.id).join(', ');
@@ -330,7 +330,7 @@ function refuseRemovalOfIntactVoter(remove: string, status: ClusterStatus): void
  * @throws CommandError, RegistryError if the removal would be refused
  */
 async function effectOfRemoval(remove: string, views: readonly StatusView[], flags: OperatorFlags): Promise<string> {
-  const { members, failures_tolerated } = clusterIn(views, flags.url);
+  const { members, failures_tolerated } = findCluster(views, flags.url);
   const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
   const voters = idsOf(true);
   const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });

@@ -11,8 +11,8 @@ import {
 } from '../../../model/validation/node-invitation-request.ts';
 import { parseRequest } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
-import { caOf } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { readCa } from '../../options/connection-options.ts';
+import { parseDurationMs } from '../../options/flag-values.ts';
 import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -107,9 +107,9 @@ export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
 
 async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise<void> {
   const { write, environments, read_keys, write_keys } = rightsIn(flags);
-  const valid_seconds = Math.ceil(durationMsOf(flags.expires, '--expires', maxInvitationSeconds * 1_000) / 1_000);
+  const valid_seconds = Math.ceil(parseDurationMs(flags.expires, '--expires', maxInvitationSeconds * 1_000) / 1_000);
   // A member with the operator's own certificate does not know its CA, so the hosts get the CA from --ca.
-  const ca = caIn(caOf({ ca: flags.ca }))
+  const ca = caIn(readCa({ ca: flags.ca }))
     ?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
     ?.join('\n')
     .concat('\n');

@@ -10,7 +10,7 @@ import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import { currentServices, noServices, type ServicesStatus } from '../../cluster/current-services.ts';
 import {
-  bestOf,
+  chooseBestView,
   differenceOf,
   isFromRemovedMember,
   renderTolerance,
@@ -19,7 +19,7 @@ import {
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
-import { durationMsOf, once } from '../../options/flag-values.ts';
+import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import {
@@ -207,9 +207,9 @@ ${exitCodesHelp}`,
 async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   const environment =
     flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
-  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
   const views = await viewsOf(flags, timeoutMs);
-  const status = bestOf(views, flags.url);
+  const status = chooseBestView(views, flags.url);
   const shown = views.find((view) => view.status === status);
   // Without a leader the lease clock stops, so the state of services and the age of sources would be misleading.
   const asked = status.leader === null ? undefined : shown;

@@ -12,7 +12,7 @@ import {
 } from '../../../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
-import { collect, durationMsOf } from '../../options/flag-values.ts';
+import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -187,7 +187,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
     );
   }
   const valid_seconds =
-    expires === undefined ? undefined : Math.ceil(durationMsOf(expires, '--expires', tenYearsMs) / 1_000);
+    expires === undefined ? undefined : Math.ceil(parseDurationMs(expires, '--expires', tenYearsMs) / 1_000);
   const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {

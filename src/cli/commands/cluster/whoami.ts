@@ -4,11 +4,11 @@ import { type IdentityRecord, rightsText } from '../../../model/tokens.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,
-  caOf,
   membersIn,
+  readCa,
   tokenOf,
 } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { parseDurationMs } from '../../options/flag-values.ts';
 import { identityAt } from '../../options/member-token.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -39,8 +39,8 @@ export function addWhoAmICommand(program: Command, io: CommandIo): void {
       `\nExamples:\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n${exitCodesHelp}`,
     )
     .action(async (flags: ConnectionFlags) => {
-      const timeoutMs = durationMsOf(flags.timeout, '--timeout');
-      const options = { timeoutMs, ca: caOf(flags), authToken: await bearerToken(await tokenOf(flags)) };
+      const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
+      const options = { timeoutMs, ca: readCa(flags), authToken: await bearerToken(await tokenOf(flags)) };
       const asking = [...membersIn(flags).keys()].map((address) => identityAt(address, options));
       const identity = await Promise.any(asking).catch(({ errors }: AggregateError) => {
         throw errors.find(({ retryable }) => !retryable) ?? errors[0];

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
-import { instanceOf } from '../../options/flag-values.ts';
+import { parseInstanceWords } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { printable, renderData } from '../../terminal/output.ts';
@@ -34,7 +34,7 @@ Examples:
 ${exitCodesHelp}`,
     )
     .action((name: string, id: string | undefined, flags: DeregisterFlags) =>
-      deregister(...instanceOf(name, id), flags, io),
+      deregister(...parseInstanceWords(name, id), flags, io),
     );
 }
 

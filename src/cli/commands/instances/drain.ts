@@ -14,12 +14,12 @@ import { type Verdict, verdictIn, verdictsOf } from '../../../model/verdict.ts';
 import { meantInstance } from '../../drain/consul-ids.ts';
 import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
-import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
+import { type DrainFlags, type DrainPlan, parsePlan } from '../../drain/plan.ts';
 import { answersConnections, refusesConnections } from '../../drain/ports.ts';
 import type { DrainContext } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
 import { refuseSelfRegistered } from '../../drain/self-registered.ts';
-import { heirOf } from '../../drain/succession.ts';
+import { findHeir } from '../../drain/succession.ts';
 import { hasCode } from '../../drain/target.ts';
 import { type Patience, takeTurn } from '../../drain/turn.ts';
 import { addConnectionOptions, clientFor, lastingClientFor } from '../../options/connection-options.ts';
@@ -93,7 +93,7 @@ ${exitCodesHelp}`,
     )
     .action((_name: unknown, _id: unknown, _command: unknown, flags: DrainFlags, parsed: Command) => {
       const at = parsed.getOptionValueSource('url') === 'cli' ? ` --url ${shellWord(flags.url)}` : '';
-      return drain(planOf(parsed.args, trailing, flags), flags, at, io);
+      return drain(parsePlan(parsed.args, trailing, flags), flags, at, io);
     });
 }
 
@@ -138,7 +138,7 @@ interface Call {
 
 async function changeInstance(call: Call, key: InstanceKey, io: CommandIo): Promise<void> {
   const { client, plan, patience, surroundings } = call;
-  const { name, id } = plan.changes.draining === false ? await heirOf(client, key) : key;
+  const { name, id } = plan.changes.draining === false ? await findHeir(client, key) : key;
   const update = { name, id, ...plan.changes, ...plan.request };
   const result = update.draining
     ? await takeTurn(() => drainInstance(client, update), patience, surroundings)
@@ -195,7 +195,7 @@ async function warnIfLast(client: ManifestClient, name: string, id: string, io: 
     warnings.push(drainWarningOf(name, verdict, instances.find((each) => each.id === id)?.metadata.environment));
   } else if (chosenRecords(instances, 'clients')[0]?.draining) {
     // A member of an earlier release gives no verdict.
-    warnings.push(`no other instance of ${name} is up${effectOf(await failoverRegionOf(client, name))}`);
+    warnings.push(`no other instance of ${name} is up${effectOf(await findFailoverRegion(client, name))}`);
   }
   if (unserved) warnings.push(`${name} now has ${unservedText(unserved)}`);
   for (const warning of warnings) if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
@@ -228,7 +228,7 @@ function effectOf(region: string | undefined): string {
 }
 
 /** Returns the other region that readers with `nearest` get. A release without regions refuses the question. */
-async function failoverRegionOf(client: ManifestClient, name: string): Promise<string | undefined> {
+async function findFailoverRegion(client: ManifestClient, name: string): Promise<string | undefined> {
   try {
     return (await client.getInstances(name, { datacenter: nearestDatacenter }))[0]?.datacenter;
   } catch (error) {

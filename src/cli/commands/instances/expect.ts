@@ -3,7 +3,7 @@ import { checkedEnvironment } from '../../../client/discovery/own-environment.ts
 import type { ExpectationResult } from '../../../model/expectation.ts';
 import { assumedEnvironment } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
-import { once, wholeNumberOf } from '../../options/flag-values.ts';
+import { once, parseWholeNumber } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { printable, renderData } from '../../terminal/output.ts';
@@ -36,7 +36,7 @@ Examples:
 ${exitCodesHelp}`,
     )
     .action((name: string, count: string, flags: ExpectFlags) =>
-      expect(name, wholeNumberOf(count, 'COUNT', 0), flags, io),
+      expect(name, parseWholeNumber(count, 'COUNT', 0), flags, io),
     );
 }
 

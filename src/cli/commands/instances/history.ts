@@ -5,8 +5,8 @@ import { changeTypes, maxLimit } from '../../../model/queries/query-parameters.t
 import type { ChangeType } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
-import { collect, wholeNumberOf } from '../../options/flag-values.ts';
-import { timeExamples, timeMsOf } from '../../options/points-in-time.ts';
+import { collect, parseWholeNumber } from '../../options/flag-values.ts';
+import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { eventsBehind, renderHistory } from '../../terminal/history-table.ts';
@@ -73,12 +73,12 @@ ${exitCodesHelp}`,
 }
 
 async function history(names: readonly string[], flags: HistoryFlags, io: CommandIo): Promise<void> {
-  const sinceMs = flags.since === undefined ? 0 : timeMsOf(flags.since, '--since');
+  const sinceMs = flags.since === undefined ? 0 : parseTimeMs(flags.since, '--since');
   const since = flags.since === undefined ? undefined : new Date(sinceMs).toISOString();
-  const until = flags.until === undefined ? undefined : new Date(timeMsOf(flags.until, '--until')).toISOString();
+  const until = flags.until === undefined ? undefined : new Date(parseTimeMs(flags.until, '--until')).toISOString();
   if (since && until && since >= until) throw new CommandError('--since must be earlier than --until', exitCodes.usage);
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
-  const limit = flags.limit === undefined ? unlimited : wholeNumberOf(flags.limit, '--limit', 1);
+  const limit = flags.limit === undefined ? unlimited : parseWholeNumber(flags.limit, '--limit', 1);
   const filter = { ...changeFilterFrom(flags, names), types: flags.type };
   const isTable = flags.output === 'table' || flags.output === 'wide';
   const cluster_events = (flags.clusterEvents ?? isTable) || undefined;

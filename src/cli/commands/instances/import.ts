@@ -2,14 +2,14 @@ import { Argument, type Command } from 'commander';
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../consul/imported.ts';
 import { serversService } from '../../../consul/members-alias.ts';
-import { bodyOf, type ConsulApi, exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
+import { type ConsulApi, exampleConsulUrl, readBody } from '../../../sync/consul/consul-api.ts';
 import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
 import { copyInstance, type ImportOutcome, notCopied } from '../../consul/copy-instance.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { followedAmong } from '../../consul/followed.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, type ExitCode, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
@@ -46,11 +46,11 @@ ${exitCodesHelp}`,
 }
 
 async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Promise<void> {
-  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
-  const validSeconds = durationMsOf(flags.validFor, '--valid-for') / 1_000;
+  const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
+  const validSeconds = parseDurationMs(flags.validFor, '--valid-for') / 1_000;
   const manifest = await consulApiOfMembers([...membersIn(flags).keys()], flags);
   const consul = consulAt(url, timeoutMs);
-  const entries = await entriesOf(consul, url);
+  const entries = await fetchEntries(consul, url);
   // This request verifies that --url is not Consul itself, which has the same default port and would accept the writes.
   if (!flags.dryRun && (await manifest.call({ method: 'GET', path: '/v1/services?limit=1' })).status !== 200) {
     const hint = 'set --url to the REST address of a member, and not to that of Consul';
@@ -89,10 +89,10 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
 
 async function mayWrite(manifest: ConsulApi): Promise<boolean> {
   const response = await manifest.send({ method: 'GET', path: '/v1/whoami' });
-  return bodyOf(response, z.object({ write: z.array(z.string()).min(1) })) !== null;
+  return readBody(response, z.object({ write: z.array(z.string()).min(1) })) !== null;
 }
 
-async function entriesOf(consul: ConsulApi, url: string): Promise<HealthEntry[]> {
+async function fetchEntries(consul: ConsulApi, url: string): Promise<HealthEntry[]> {
   const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
     const body = await consul.read(path, schema);
     if (body !== null) return body;

@@ -5,7 +5,7 @@ import type { InstanceRecord } from '../../../model/records.ts';
 import type { InstanceFilter } from '../../../model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
-import { wholeNumberOf } from '../../options/flag-values.ts';
+import { parseWholeNumber } from '../../options/flag-values.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -51,8 +51,8 @@ ${exitCodesHelp}`,
 }
 
 async function list(names: readonly string[], flags: ListFlags, io: CommandIo): Promise<void> {
-  const limit = flags.limit === undefined ? Number.POSITIVE_INFINITY : wholeNumberOf(flags.limit, '--limit', 1);
-  const offset = wholeNumberOf(flags.offset, '--offset', 0);
+  const limit = flags.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(flags.limit, '--limit', 1);
+  const offset = parseWholeNumber(flags.offset, '--offset', 0);
   const filter = filterFrom(flags, names);
   const client = await clientFor(flags);
   const { records, total, copyAge } = await read(client.calls, filter, offset, limit);

@@ -203,10 +203,10 @@ async function register(
   if (!flags.keepAlive && command.length > 0) {
     throw new CommandError('to run a command, add --keep-alive before --', exitCodes.usage);
   }
-  const readyAt = flags.readyAt === undefined ? null : readyAddressOf(flags.readyAt, flags.keepAlive);
+  const readyAt = flags.readyAt === undefined ? null : parseReadyAddress(flags.readyAt, flags.keepAlive);
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
   const registration = recordFrom(name, flags, io) as unknown as RegistrationBody;
-  const stopSignal = stopSignalOf(flags);
+  const stopSignal = parseStopSignal(flags);
   if (flags.keepAlive) {
     // This process cannot know when the service has stopped leading, so it must not confirm that to the next leader.
     const kept = registration.candidate ? { ...registration, confirms_handover: false } : registration;
@@ -232,13 +232,13 @@ function outlookFor(registration: RegistrationBody, instance: string): string {
   return `${checks.length > 0 ? 'The members probe the instance, so it' : 'The instance'} needs no heartbeats. ${end}`;
 }
 
-function readyAddressOf(text: string, keepAlive = false): Address {
+function parseReadyAddress(text: string, keepAlive = false): Address {
   if (!keepAlive) throw new CommandError('--ready-at needs --keep-alive', exitCodes.usage);
   if (isAddress(text)) return parseAddress(text);
   throw new CommandError(`--ready-at must be HOST:PORT, such as localhost:9000, not "${text}"`, exitCodes.usage);
 }
 
-function stopSignalOf({ stopSignal, keepAlive }: RegisterFlags): NodeJS.Signals | undefined {
+function parseStopSignal({ stopSignal, keepAlive }: RegisterFlags): NodeJS.Signals | undefined {
   if (stopSignal === undefined) return undefined;
   if (!keepAlive) throw new CommandError('--stop-signal needs --keep-alive', exitCodes.usage);
   const isUsable = Object.hasOwn(constants.signals, stopSignal) && !['SIGKILL', 'SIGSTOP'].includes(stopSignal);

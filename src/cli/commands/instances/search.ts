@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
-import { wholeNumberOf } from '../../options/flag-values.ts';
+import { parseWholeNumber } from '../../options/flag-values.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
@@ -49,7 +49,7 @@ ${exitCodesHelp}`,
 
 async function search(task: string, flags: SearchFlags, io: CommandIo): Promise<void> {
   const { interface: type, version, environment } = filterFrom(flags);
-  const query = { task, interface: type, version, environment, limit: wholeNumberOf(flags.limit, '--limit', 1) };
+  const query = { task, interface: type, version, environment, limit: parseWholeNumber(flags.limit, '--limit', 1) };
   const client = await clientFor(flags);
   const { value: found } = await client.calls.capabilities(query);
   io.write((await renderData(found, flags.output)) ?? render(found, flags.output === 'name', io));

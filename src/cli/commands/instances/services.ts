@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { responsesOf } from '../../../client/calls/pages.ts';
+import { fetchPages } from '../../../client/calls/pages.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -69,7 +69,7 @@ async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
   const client = await clientFor(flags);
   const found: ServiceSummary[] = [];
   let copyAge: number | undefined;
-  for await (const { value, copy_age } of responsesOf((cursor) =>
+  for await (const { value, copy_age } of fetchPages((cursor) =>
     client.calls.catalog({ name, services: names, environment, datacenter, cursor }),
   )) {
     found.push(...value.services);

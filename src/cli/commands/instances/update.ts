@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { InstanceUpdate } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
-import { collect, instanceOf } from '../../options/flag-values.ts';
+import { collect, parseInstanceWords } from '../../options/flag-values.ts';
 import { addMetadataOptions, type PropertyFlags, propertiesFrom } from '../../options/record-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -33,7 +33,9 @@ Examples:
   $ chora-manifest update billing billing-1 --metadata '{"zone": "b", "note": null}'
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string | undefined, flags: UpdateFlags) => update(...instanceOf(name, id), flags, io));
+    .action((name: string, id: string | undefined, flags: UpdateFlags) =>
+      update(...parseInstanceWords(name, id), flags, io),
+    );
 }
 
 async function update(name: string, id: string, flags: UpdateFlags, io: CommandIo): Promise<void> {

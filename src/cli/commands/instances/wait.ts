@@ -6,7 +6,7 @@ import { regionsPhraseOf } from '../../../model/regions/datacenters.ts';
 import { isTakenAsUp } from '../../../model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
-import { durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
+import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -59,10 +59,10 @@ async function wait(
   io: CommandIo,
 ): Promise<void> {
   const timeout = /\d$/.test(limit) ? `${limit}s` : limit;
-  const waitMs = Math.ceil(durationMsOf(timeout, '--timeout'));
+  const waitMs = Math.ceil(parseDurationMs(timeout, '--timeout'));
   const ending = AbortSignal.timeout(waitMs);
   const response = AbortSignal.timeout(Math.max(leastResponseMs, waitMs));
-  const count = wholeNumberOf(flags.count, '--count', 1);
+  const count = parseWholeNumber(flags.count, '--count', 1);
   const filter = { ...filterFrom(flags), services: names };
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);

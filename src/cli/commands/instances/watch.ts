@@ -6,7 +6,7 @@ import { minUpOf } from '../../../model/drains/guard.ts';
 import type { AnyWatchEvent, WatchedRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
-import { wholeNumberOf } from '../../options/flag-values.ts';
+import { parseWholeNumber } from '../../options/flag-values.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -66,7 +66,7 @@ ${exitCodesHelp}`,
 }
 
 async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo): Promise<void> {
-  const from = flags.from === undefined ? undefined : wholeNumberOf(flags.from, '--from', 0);
+  const from = flags.from === undefined ? undefined : parseWholeNumber(flags.from, '--from', 0);
   const query = {
     ...changeFilterFrom(flags, names),
     from,

@@ -3,7 +3,7 @@ import type { Explanation, Fact } from '../../../model/causes/explanation.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
-import { timeExamples, timeMsOf } from '../../options/points-in-time.ts';
+import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import {
@@ -57,7 +57,7 @@ ${exitCodesHelp}`,
 }
 
 async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> {
-  const at = flags.at === undefined ? undefined : new Date(timeMsOf(flags.at, '--at')).toISOString();
+  const at = flags.at === undefined ? undefined : new Date(parseTimeMs(flags.at, '--at')).toISOString();
   const client = await clientFor(flags);
   const explanation = await client
     .why(name, { at, environment: flags.environment }, { consistency: flags.stale ? 'stale' : undefined })

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { type HeldLock, LockNotAcquiredError, type LockOptions, type ManifestClient } from '../../../client/index.ts';
 import { claimTtl, maxOwnerCharacters } from '../../../model/locks/locks.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
-import { durationMsOf, once } from '../../options/flag-values.ts';
+import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { ChildCommand, obstacleTo } from '../instances/child-command.ts';
@@ -77,7 +77,7 @@ ${exitCodesHelp}`,
 
 async function lock(name: string, command: readonly string[], flags: LockFlags, io: CommandIo): Promise<void> {
   const report = (text: string) => io.writeError(`chora-manifest: ${text}\n`);
-  const ttlMs = ttlMsOf(flags.ttl);
+  const ttlMs = parseTtlMs(flags.ttl);
   const options = { ttl: ttlMs / 1_000, waitMs: waitMsOf(flags.wait), environment: flags.environment };
   const obstacle = await obstacleTo(command);
   if (obstacle !== null) {
@@ -119,8 +119,8 @@ async function acquire(
   }
 }
 
-function ttlMsOf(text: string): number {
-  const ttlMs = durationMsOf(text, '--ttl');
+function parseTtlMs(text: string): number {
+  const ttlMs = parseDurationMs(text, '--ttl');
   if (ttlMs % 1_000 === 0 && ttlMs >= claimTtl.min * 1_000 && ttlMs <= claimTtl.max * 1_000) return ttlMs;
   throw new CommandError(
     `--ttl must be whole seconds from ${claimTtl.min}s to ${claimTtl.max}s, not "${text}"`,
@@ -130,7 +130,7 @@ function ttlMsOf(text: string): number {
 
 function waitMsOf(wait: LockFlags['wait']): number | undefined {
   if (wait === undefined) return undefined;
-  return wait === false || /^0+(ms|s|m|h)?$/.test(wait) ? 0 : durationMsOf(wait, '--wait');
+  return wait === false || /^0+(ms|s|m|h)?$/.test(wait) ? 0 : parseDurationMs(wait, '--wait');
 }
 
 /** The arguments of the command are omitted, because they can contain secrets. */

@@ -3,7 +3,7 @@ import { serversService } from '../../../consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
 import { consulAt } from '../../consul/connect.ts';
-import { collect, durationMsOf, withoutCommas } from '../../options/flag-values.ts';
+import { collect, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -34,13 +34,13 @@ Examples:
 ${exitCodesHelp}`,
     )
     .action((address: string, flags: ConsulFlags) => {
-      const api = consulAt(address, durationMsOf(flags.timeout, '--timeout'), 'ADDRESS');
-      const settings = { source: flags.source, services: servicesIn(flags), allowEmpty: flags.allowEmpty === true };
+      const api = consulAt(address, parseDurationMs(flags.timeout, '--timeout'), 'ADDRESS');
+      const settings = { source: flags.source, services: parseServices(flags), allowEmpty: flags.allowEmpty === true };
       return runSync(flags, io, 'consul', () => new ConsulFollower(api, settings));
     });
 }
 
-function servicesIn({ service }: ConsulFlags): readonly string[] | undefined {
+function parseServices({ service }: ConsulFlags): readonly string[] | undefined {
   const names = withoutCommas(service, '--service');
   const wrong = names?.find((name) => ['', '.', '..', serversService].includes(name));
   if (wrong === undefined) return names && [...new Set(names)];

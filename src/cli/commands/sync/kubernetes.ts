@@ -6,7 +6,7 @@ import { KubernetesApi } from '../../../sync/kubernetes/kubernetes-api.ts';
 import { kubernetesOrigin } from '../../../sync/kubernetes/kubernetes-origin.ts';
 import { instancesOfSource } from '../../../sync/kubernetes/lost-namespaces.ts';
 import { labels } from '../../../sync/kubernetes/objects.ts';
-import { collect, durationMsOf, once, withoutCommas } from '../../options/flag-values.ts';
+import { collect, once, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -29,7 +29,11 @@ export function addKubernetesSync(sync: Command, io: CommandIo): void {
     .option('--import-namespace <NAME>', 'import into this namespace; can be repeated (default: no import)', collect)
     .option('--kubeconfig <FILE>', "kubeconfig (default: KUBECONFIG, ~/.kube/config, or the pod's account)", once)
     .option('--context <NAME>', 'context of the kubeconfig (default: its current context)', once)
-    .option('--probe-port <PORT>', 'serve /livez and /readyz on this port of all addresses (default: no port)', portOf);
+    .option(
+      '--probe-port <PORT>',
+      'serve /livez and /readyz on this port of all addresses (default: no port)',
+      parsePort,
+    );
   addSyncOptions(command)
     .addHelpText(
       'after',
@@ -47,8 +51,8 @@ ${exitCodesHelp}`,
 
 async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<void> {
   const { source } = flags;
-  const exportFrom = namespacesOf(flags.namespace, '--namespace');
-  const importInto = namespacesOf(flags.importNamespace, '--import-namespace');
+  const exportFrom = parseNamespaces(flags.namespace, '--namespace');
+  const importInto = parseNamespaces(flags.importNamespace, '--import-namespace');
   const access = findCluster(flags);
   using api = new KubernetesApi(access);
   await runSync(flags, io, 'kubernetes', ({ client, log, signal }) => {
@@ -63,20 +67,20 @@ async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<vo
       exportFrom,
       identity: originOf(access),
       readSource: (signal) => instancesOfSource(client.calls, source, signal),
-      removeAfterMs: durationMsOf(flags.removeAfter, '--remove-after', Infinity),
+      removeAfterMs: parseDurationMs(flags.removeAfter, '--remove-after', Infinity),
       imports: view && { api, view, namespaces: importInto },
     });
   });
 }
 
-function portOf(text: string): number {
+function parsePort(text: string): number {
   const { data } = port.safeParse(text);
   if (data !== undefined) return data;
   throw new CommandError(`--probe-port must be a port number from 1 to 65535, not "${text}"`, exitCodes.usage);
 }
 
 /** Kubernetes lists nothing for an impossible name, so such a name would remove instances without an error. */
-function namespacesOf(given: readonly string[] | undefined, flag: string): string[] {
+function parseNamespaces(given: readonly string[] | undefined, flag: string): string[] {
   const names = [...new Set(withoutCommas(given, flag))];
   const wrong = names.find((name) => !/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name));
   if (wrong === undefined) return names;

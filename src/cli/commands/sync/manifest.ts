@@ -12,8 +12,8 @@ import { OriginError } from '../../../sync/origin-error.ts';
 import { typicalCopyBytes } from '../../../sync/regions/copies.ts';
 import { regionErrorOf } from '../../../sync/regions/region-errors.ts';
 import { defaultUnknownAfter, RegionFollower, regionSourceKind } from '../../../sync/regions/region-follower.ts';
-import { collect, durationMsOf, once, wholeNumberOf, withoutCommas } from '../../options/flag-values.ts';
-import { checkRegions, connectToRegion, type PeerRegionFlags, sourceNameOf } from '../../sync/peer-region.ts';
+import { collect, once, parseDurationMs, parseWholeNumber, withoutCommas } from '../../options/flag-values.ts';
+import { checkRegions, connectToRegion, deriveSourceName, type PeerRegionFlags } from '../../sync/peer-region.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, commandErrorOf, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -65,17 +65,17 @@ ${exitCodesHelp}`,
 async function syncRegion(urls: string, flags: RegionFlags, io: CommandIo): Promise<void> {
   const options = {
     ...limitsOf(flags),
-    distance: distanceOf(flags),
-    services: servicesOf(flags),
-    environment: environmentOf(flags),
+    distance: parseDistance(flags),
+    services: parseServices(flags),
+    environment: parseEnvironment(flags),
   };
   if (flags.source !== undefined && datacenterKeywords.includes(flags.source)) {
     const message = `--source cannot be "${flags.source}", because the filter datacenter gives that word another meaning`;
     throw new CommandError(message, exitCodes.usage);
   }
-  const region = await connectToRegion(urls, flags, durationMsOf(flags.timeout, '--timeout'));
+  const region = await connectToRegion(urls, flags, parseDurationMs(flags.timeout, '--timeout'));
   try {
-    const source = flags.source ?? sourceNameOf(await region.status().catch(throwWithoutName));
+    const source = flags.source ?? deriveSourceName(await region.status().catch(throwWithoutName));
     await runSync({ ...flags, source }, io, regionSourceKind, ({ client, signal }, { unknown_after }) => {
       const accept = async (status: ClusterStatus) => {
         const local = await client.calls.status({ signal }).catch((error: unknown) => throwLocal(error, flags.url));
@@ -110,11 +110,11 @@ function limitsOf({ maxInstances }: RegionFlags): { readonly maxInstances: numbe
   const fitting = Math.floor(maxBytes / typicalCopyBytes);
   return {
     maxBytes,
-    maxInstances: maxInstances === undefined ? fitting : wholeNumberOf(maxInstances, '--max-instances', 1),
+    maxInstances: maxInstances === undefined ? fitting : parseWholeNumber(maxInstances, '--max-instances', 1),
   };
 }
 
-function distanceOf({ distance }: RegionFlags): number {
+function parseDistance({ distance }: RegionFlags): number {
   const number = /^\d+$/.test(distance) ? Number(distance) : 0;
   if (number >= 1 && number <= maxDistance) return number;
   throw new CommandError(
@@ -123,13 +123,13 @@ function distanceOf({ distance }: RegionFlags): number {
   );
 }
 
-function environmentOf({ environment }: RegionFlags): string | undefined {
+function parseEnvironment({ environment }: RegionFlags): string | undefined {
   const spelled = environmentSpelled(environment);
   if (environment === undefined || spelled) return spelled;
   throw new CommandError(`--environment ${environmentProblem(environment)}`, exitCodes.usage);
 }
 
-function servicesOf({ service }: RegionFlags): readonly string[] | undefined {
+function parseServices({ service }: RegionFlags): readonly string[] | undefined {
   const names = withoutCommas(service, '--service');
   const wrong = names?.find((name) => name === membersService || !serviceName.safeParse(name).success);
   if (wrong === undefined) return names && [...new Set(names)];

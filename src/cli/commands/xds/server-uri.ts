@@ -23,7 +23,7 @@ const useOneName = 'give --server NAME:PORT with a DNS name for all members';
  * because no client moves to another entry once it has its endpoints.
  * @throws CommandError if no member has an address that a client can use
  */
-export async function serverUriOf(
+export async function buildServerUri(
   { node, members }: Pick<ClusterStatus, 'node' | 'members'>,
   hasTls: boolean,
   resolve: Resolve = addressesOf,

@@ -6,17 +6,17 @@ import { isHostAndPort } from '../../../config/option-schemas.ts';
 import {
   addAddressOptions,
   type ConnectionFlags,
-  caOf,
+  loadToken,
   membersIn,
-  tokenIn,
+  readCa,
   tokenOf,
 } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { parseDurationMs } from '../../options/flag-values.ts';
 import { needsToken } from '../../options/member-token.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { outputOption } from '../../terminal/output.ts';
-import { type ServerUri, serverUriOf } from './server-uri.ts';
+import { buildServerUri, type ServerUri } from './server-uri.ts';
 
 interface BootstrapFlags extends ConnectionFlags {
   readonly nodeId?: string;
@@ -80,7 +80,7 @@ ${exitCodesHelp}`,
 
 async function printBootstrap(flags: BootstrapFlags, io: CommandIo): Promise<void> {
   const { nodeId, region, zone, clientTokenFile } = flags;
-  const token = clientTokenFile === undefined ? null : await tokenIn(clientTokenFile, '--client-token-file');
+  const token = clientTokenFile === undefined ? null : await loadToken(clientTokenFile, '--client-token-file');
   const target = givenTarget(flags) ?? (await discoveredTarget(flags, token !== null));
   const caFile = flags.clientCa || (flags.ca && resolve(flags.ca));
   const credentials = target.hasTls
@@ -116,12 +116,12 @@ function givenTarget(flags: BootstrapFlags): Target | null {
   if (server === undefined) return null;
   if (!isAddress(server)) throw invalid('--server must be one HOST:PORT, such as manifest.internal:8502');
   // The CA is read only to report a file that cannot be used.
-  caOf(flags);
+  readCa(flags);
   return { uri: server, hasTls: usesTls(flags), hints: [] };
 }
 
 async function discoveredTarget(flags: BootstrapFlags, hasToken: boolean): Promise<Target> {
-  const options = { timeoutMs: durationMsOf(flags.timeout, '--timeout'), ca: caOf(flags) };
+  const options = { timeoutMs: parseDurationMs(flags.timeout, '--timeout'), ca: readCa(flags) };
   const members = membersIn(flags);
   const authToken = await bearerToken(await tokenOf(flags));
   const asking = [...members.values()].map((member) => member.status({ timeoutMs: options.timeoutMs, authToken }));
@@ -129,7 +129,7 @@ async function discoveredTarget(flags: BootstrapFlags, hasToken: boolean): Promi
     throw errors.find(({ retryable }) => !retryable) ?? errors[0];
   });
   const hasTls = usesTls(flags);
-  const target = { ...(await serverUriOf(status, hasTls)), hasTls };
+  const target = { ...(await buildServerUri(status, hasTls)), hasTls };
   if (hasToken || !(await needsToken([...members.keys()], false, options))) return target;
   const addToken =
     'This registry requires a token, and the file has none. Run "chora-manifest token create xds --read > xds.token", ' +

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { serverUriOf } from '../../../../src/cli/commands/xds/server-uri.ts';
+import { buildServerUri } from '../../../../src/cli/commands/xds/server-uri.ts';
 import type { ClusterStatus } from '../../../../src/model/service.ts';
 import { clusterSecret } from '../../../harness/cluster.ts';
 import { adminToken, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
@@ -34,23 +34,23 @@ describe('the address of the members', () => {
     [['a:1', 'b:1', 'c:1'], 'ipv4:10.0.0.1:1,10.0.0.2:1', 'current IP addresses of a, b.'],
     [['all:1', 'all:1', ''], 'all:1', 'node-3 is omitted'],
   ])('%j is %s', async (addresses, expected, hint) => {
-    const { uri, hints } = await serverUriOf(clusterAt(...addresses), false, resolve);
+    const { uri, hints } = await buildServerUri(clusterAt(...addresses), false, resolve);
     expect([sorted(uri), hints.join('\n')]).toEqual([expected, expect.stringContaining(hint)]);
   });
 
   it('begins with each member in some files, so that clients spread over the members', async () => {
     const cluster = clusterAt('10.0.0.1:1', '10.0.0.2:1', '10.0.0.3:1');
-    const lists = await Promise.all(Array.from({ length: 100 }, () => serverUriOf(cluster, false, resolve)));
+    const lists = await Promise.all(Array.from({ length: 100 }, () => buildServerUri(cluster, false, resolve)));
     expect(new Set(lists.map(({ uri }) => uri.split(',')[0])).size).toBe(3);
   });
 
   it('is that of the responding member with TLS, because no certificate matches a list', async () => {
-    const { uri, hints } = await serverUriOf(clusterAt('a:1', 'b:1', 'c:1'), true, resolve);
+    const { uri, hints } = await buildServerUri(clusterAt('a:1', 'b:1', 'c:1'), true, resolve);
     expect([uri, hints]).toEqual(['b:1', [expect.stringContaining('--server')]]);
   });
 
   it('is an error if no name can be resolved', async () => {
-    await expect(serverUriOf(clusterAt('x:1', 'y:1', 'z:1'), false, resolve)).rejects.toThrow('cannot resolve');
+    await expect(buildServerUri(clusterAt('x:1', 'y:1', 'z:1'), false, resolve)).rejects.toThrow('cannot resolve');
   });
 });
 
