@@ -21,7 +21,7 @@ const keptWhenFull = 7_000;
 /** A report to the other members must fit into one window of HTTP/2, or it would delay the messages of Raft. */
 const maxGossipBytes = 56 * 1024;
 
-/** A report to another member can get lost, so its first gossip is repeated while there is room. */
+/** A report to another member can get lost, so its first entries are repeated while there is room. */
 const sendings = 3;
 const maxRepeated = 50;
 

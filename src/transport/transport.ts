@@ -375,7 +375,7 @@ export interface Transport {
  */
 export const PROTOCOL_VERSION = 6;
 
-/** The message `StoredCallReport` of `raft.proto`. */
+/** The message `Testimony` of `raft.proto`. */
 type WireCallReport = Readonly<
   Record<
     'callerName' | 'callerId' | 'environment' | 'address' | 'client' | 'sender' | 'name' | 'id' | 'failure',

@@ -53,7 +53,7 @@ interface Entry extends SavedAnswer {
   /** It is `null` after a restart until a program has asked the question again with its token. */
   question: Question | null;
   readonly isEmpty: boolean;
-  /** Whether the answer has silent instances from before the agent's own cut. */
+  /** Whether the answer has silent instances from before a client partition. */
   readonly isAwaiting: boolean;
   /** When a member last gave the whole answer. This time and the next one are on the monotonic clock. */
   readonly confirmedAtMs: number;
@@ -136,7 +136,7 @@ export class AnswerMemory {
     return { ...shown, hidesLeader: shown !== recalled };
   }
 
-  /** Whether the last answer to the question has silent instances from before the agent's own cut. */
+  /** Whether the last answer to the question has silent instances from before a client partition. */
   isAwaiting({ key }: Question): boolean {
     return this.#entries.get(key)?.isAwaiting ?? false;
   }
@@ -150,7 +150,7 @@ export class AnswerMemory {
   /**
    * Remembers a member's response.
    * @returns the response for the caller, which differs from the member's only while a new cluster is still empty, or
-   *   while the agent waits for silent instances after its own cut
+   *   while the agent waits for silent instances after a client partition
    */
   learn(question: Question, reply: MemberReply): Promise<Reply> {
     this.#isOutageLogged = false;

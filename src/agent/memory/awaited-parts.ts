@@ -1,5 +1,5 @@
 /**
- * After its own cut, the agent keeps silent instances in its answers for a while (see `model/client-partition.ts`). An answer does not
+ * After a client partition, the agent keeps silent instances in its answers for a while. An answer does not
  * say why it lacks an instance, so the agent reads that in the history.
  */
 

@@ -16,7 +16,7 @@ export interface ReportingClient {
   readonly reporters: Map<string | undefined, Reporter>;
 }
 
-/** The reporting of each client, and of each view that a client has returned. */
+/** Maps each client, and each view that it has returned, to what its call reports need. */
 export const reportingClients = new WeakMap<object, ReportingClient>();
 
 const afterInBackground: Facilities['after'] = (delayMs, callback) => {

@@ -16,7 +16,7 @@ import type { InstanceTable } from './instance-table.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 
-/** Puts off the changes by which a view would lose silent instances after its own cut (see `model/client-partition.ts`). */
+/** Puts off the changes by which a view would lose silent instances after a client partition. */
 export class AwaitedInstances {
   readonly #facilities: Facilities;
   readonly #keepMs: number;

@@ -34,7 +34,7 @@ export class ViewContents {
   /**
    * The filter for the watch. It omits `status: 'up'`, because the view keeps instances that become `unknown`, and a
    * watch for `up` instances would not report their removal. It omits `serving` too, because the view must see
-   * which instances fell silent during its own cut. For `nearest`, it asks for all regions.
+   * which instances fell silent during a client partition. For `nearest`, it asks for all regions.
    */
   readonly watched: InstanceFilter;
   readonly #status: InstanceFilter['status'];
@@ -162,7 +162,7 @@ export class ViewContents {
     for (const replaced of this.#awaited.takeReplaced(this.#held, [record.name])) this.#apply(replaced);
   }
 
-  /** Applies the losses of the instances that have not returned in time after the view's own cut. */
+  /** Applies the losses of the instances that have not returned in time after a client partition. */
   dropOverdue(): void {
     for (const record of this.#awaited.takeDue(this.#held)) this.#apply(record);
   }
@@ -201,7 +201,7 @@ export class ViewContents {
     return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
   }
 
-  /** Adds the instances that a state of the same cluster has lost through silence during the view's own cut. */
+  /** Adds the instances that a state of the same cluster has lost through silence during a client partition. */
   #keepAwaited(whole: InstanceTable): void {
     for (const before of this.#held) {
       if (this.#isNewCluster || this.#unconfirmed.has(keyOf(before))) {

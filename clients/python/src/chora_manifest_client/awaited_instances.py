@@ -1,4 +1,4 @@
-"""The silent instances that a view keeps after its own cut."""
+"""The silent instances that a view keeps after a client partition."""
 
 from __future__ import annotations
 

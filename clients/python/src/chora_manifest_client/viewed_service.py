@@ -69,7 +69,7 @@ class ViewedService:
     def with_awaited(
         self, found: Sequence[ServiceRecord], included: Sequence[ServiceRecord], now: float
     ) -> List[ServiceRecord]:
-        """Returns the included records of a whole state, with the instances that fell silent during the view's own cut."""
+        """Returns the included records of a whole state, with the instances that fell silent during a client partition."""
         latest = {record["id"]: record for record in found}
         shown = {record["id"]: record for record in included}
         for key in self._instances:
@@ -80,7 +80,7 @@ class ViewedService:
         return list(shown.values())
 
     def put_off(self, record: ServiceRecord, matches: bool, revision: int, now: float) -> bool:
-        """Keeps the instance if it fell silent during the view's own cut. Returns whether the change is put off."""
+        """Keeps the instance if it fell silent during a client partition. Returns whether the change is put off."""
         stand_in = self._stand_in(record["id"], record, matches, now)
         if stand_in is None:
             return False
