@@ -55,7 +55,10 @@ function expectRosters({ rosters }: RegistryState, prefix: string): void {
   const of = (kind: string) => rosters.of(`${kind}-${prefix}`)[0];
   expect(of('expected')).toMatchObject({ environment: 'staging', serving: 1, usual: 131 });
   expect(of('retired')).toBeUndefined();
-  expect(of('looping')).toMatchObject({ last: { minUp: 1 }, relapses: [{ failures: Array(3).fill({ id: 'one' }) }] });
+  expect(of('looping')).toMatchObject({
+    last: { minUp: 1 },
+    failureSeries: [{ failures: Array(3).fill({ id: 'one' }) }],
+  });
   expect(of('looping')?.vacancies.all()).toMatchObject([{ kind: 'failure', failure: { reason: 'exit code 7' } }]);
   expect(of('spare')).toMatchObject({ serving: 2, usual: 1 });
   expect(of('spare')?.notes.all()).toMatchObject([{ of: { id: 'crashed', fate: 'crashed' } }]);
