@@ -1,7 +1,8 @@
 """A cache that could not reach the registry must assume that its services could not either.
 
 So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
-too. ``src/model/client-partition.ts`` has the same rule for TypeScript, and both pass ``test/client-cases/client-partition-cases.json``.
+too. ``src/model/client-partition.ts`` has the same rule for TypeScript, and both pass
+``test/client-cases/client-partition-cases.json``.
 """
 
 from __future__ import annotations

@@ -22,7 +22,9 @@ class ViewedService:
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
     """
 
-    def __init__(self, is_nearest: bool, environment: Optional[str], omits_draining: bool, cut: ClientPartition, read_at: float) -> None:
+    def __init__(
+        self, is_nearest: bool, environment: Optional[str], omits_draining: bool, cut: ClientPartition, read_at: float
+    ) -> None:
         self._omits_draining = omits_draining
         self._environment = environment
         self._is_nearest = is_nearest
