@@ -233,21 +233,11 @@ function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallRepo
   return { ...callReport, atMs: atMs - ms, sinceMs: sinceMs - ms, reportedMs: reportedMs - ms };
 }
 
+const textFields = ['callerName', 'callerId', 'environment', 'address', 'client', 'sender', 'name', 'id'] as const;
+
 /** The numbers, the tags and the kind of failure take about 64 bytes. */
-function wireBytesOf({
-  callerName,
-  callerId,
-  environment,
-  address,
-  client,
-  sender,
-  name,
-  id,
-}: GossipedCallReport): number {
-  return [callerName, callerId, environment, address, client, sender, name, id].reduce(
-    (sum, text) => sum + text.length,
-    64,
-  );
+function wireBytesOf(callReport: GossipedCallReport): number {
+  return textFields.reduce((sum, field) => sum + callReport[field].length, 64);
 }
 
 function toStoredReport(shared: GossipedCallReport): StoredCallReport {

@@ -40,12 +40,10 @@ export class EventHistory implements LocalEvents {
     this.#maxBytes = maxBytes;
   }
 
-  /** The history knows everything that happened after this revision. */
   get startRevision(): number {
     return this.#startRevision;
   }
 
-  /** The time of `startRevision`, by the leader's wall clock. */
   get startMs(): number {
     return this.#startMs;
   }

@@ -82,16 +82,7 @@ export class PastChanges {
 }
 
 export function instanceFilterOf(query: HistoryQuery): InstanceFilter {
-  const {
-    types: _types,
-    since: _since,
-    until: _until,
-    before: _before,
-    grouped: _grouped,
-    limit: _limit,
-    cluster_events: _clusterEvents,
-    ...filter
-  } = query;
+  const { types, since, until, before, grouped, limit, cluster_events, ...filter } = query;
   return filter;
 }
 

@@ -16,11 +16,8 @@ const maxChanges = 500;
 export function statusGroupAt(next: NextEvents, first: number, filter: InstanceFilter): StatusGroupEvent | null {
   const opening = groupableAt(next, first, filter);
   if (!opening) return null;
-  const {
-    status,
-    presumed,
-    registration: { name },
-  } = opening;
+  const { status, presumed } = opening;
+  const { name } = opening.registration;
   const ids: string[] = [];
   const last_heartbeats_ms: number[] = [];
   let instance: typeof opening | null = opening;

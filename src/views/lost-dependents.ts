@@ -25,10 +25,7 @@ export function* findingLostDependents(
     if (!last) continue;
     for (const name of last.instance.registration.metadata.dependencies ?? []) {
       if (slice.isOver()) yield;
-      if (name === dependent) continue;
-      const dependents = lost.get(name);
-      if (dependents) dependents.add(dependent);
-      else lost.set(name, new Set([dependent]));
+      if (name !== dependent) lost.set(name, (lost.get(name) ?? new Set<string>()).add(dependent));
     }
   }
   return lost;

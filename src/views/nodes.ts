@@ -146,7 +146,7 @@ function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<nu
 
 /** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */
 function isInReboot(instance: Instance, nowMs: number): boolean {
-  const silentMs = isRebooting(instance) ? silentSince(instance) : undefined;
+  const silentMs = instance.maintenance?.draining ? silentSince(instance) : undefined;
   return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - graceMs;
 }
 
@@ -194,9 +194,4 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
     for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
   }
   return counts;
-}
-
-/** Returns whether an instance drains, and the agent of its node is silent, as it is during a planned reboot. */
-function isRebooting(instance: Instance): boolean {
-  return !!instance.maintenance?.draining && silentSince(instance) !== undefined;
 }

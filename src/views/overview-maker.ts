@@ -24,7 +24,7 @@ import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
 import { findingLastUpChange, findingUpHistory, removalOf } from './service-past.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
-import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
+import { examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
@@ -39,19 +39,7 @@ const maxNames = 10;
 /** If a service has thousands of dependents, the names to show are taken from this many dependent instances. */
 const maxDependentInstances = 100;
 
-type ProblemSummary = Pick<
-  Problem,
-  | 'service'
-  | 'kind'
-  | 'verdict'
-  | 'instances'
-  | 'instances_up'
-  | 'instances_expired'
-  | 'environments'
-  | 'affected_total'
-  | 'dependents_total'
-  | 'unserved'
->;
+type ProblemSummary = Omit<Problem, keyof typeof noDetails | 'facts'>;
 
 const noDetails = { affected: [], since: null, removal_at: null, dependents: [], last_seen: null, up_history: [] };
 
@@ -259,11 +247,7 @@ function* servicesToCheck(
   lost: LostDependents,
   doubtful: readonly string[],
 ): Iterable<string> {
-  let left = maxMissing;
-  for (const name of catalog.dependents.missing) {
-    if (left-- === 0) break;
-    yield name;
-  }
+  yield* examinedMissing(catalog);
   for (const { name } of catalog.unhealthy) yield name;
   yield* failing;
   yield* lost.keys();
@@ -298,13 +282,9 @@ function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: Loca
  */
 function isGone(catalog: ReadonlyCatalog, service: string, history: LocalEvents): boolean {
   const listed = catalog.service(service);
-  if (listed) return !hasInstanceToCall(listed.counts);
+  if (listed) return listed.counts.up + listed.counts.unknown === 0;
   const [last] = history.ofService(service);
   return last !== undefined;
-}
-
-function hasInstanceToCall({ up, unknown }: ListedService['counts']): boolean {
-  return up + unknown > 0;
 }
 
 /** Returns whether the verdict says that no local instance can respond. */

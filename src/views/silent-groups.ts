@@ -4,6 +4,7 @@ import { type Sliced, slice } from '../base/slices.ts';
 import type { Instance } from '../model/machine.ts';
 import { hostOf } from '../model/nodes/hosts.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
+import { append } from './verdict/calls.ts';
 
 /** Fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
 const leastApart = 3;
@@ -99,10 +100,7 @@ function* splitting<Key>(
   const parts = new Map<Key, Instance[]>();
   for (const instance of instances) {
     if (slice.isOver()) yield;
-    const key = keyOf(instance);
-    const part = parts.get(key);
-    if (part) part.push(instance);
-    else parts.set(key, [instance]);
+    append(parts, keyOf(instance), instance);
   }
   return parts;
 }

@@ -172,10 +172,10 @@ export class EventArchive {
     const isOwn = this.#cluster === cluster && cluster !== '0';
     const isForeign = (this.#cluster ?? cluster) !== cluster || (!isOwn && start.revision < this.#startRevision);
     this.#cluster = cluster;
-    if (isForeign || start.revision > this.lastRevision) this.#beginAnew(start);
+    if (isForeign || start.revision > this.lastRevision) this.#beginAgain(start);
   }
 
-  #beginAnew({ revision, wallMs }: HistoryStart): void {
+  #beginAgain({ revision, wallMs }: HistoryStart): void {
     if (this.lastRevision > this.#startRevision) {
       this.#logger.warn(
         'the stored history does not fit the state and begins anew: earlier changes are deleted, and copied from members that have them',
@@ -197,7 +197,7 @@ export class EventArchive {
   add(event: RegistryEvent): void {
     // The same revision with another time means that the log was replaced by an older copy, and then got other events.
     if (event.revision === this.lastRevision && event.atMs !== this.#lastMs) {
-      this.#beginAnew({ revision: event.revision, wallMs: event.atMs });
+      this.#beginAgain({ revision: event.revision, wallMs: event.atMs });
       // Nothing is copied from other members, whose archives may still have the old events.
       this.#isComplete = true;
     }
@@ -353,7 +353,7 @@ export class EventArchive {
 
   /** Gives up the stored history and begins a new one, so that a full or hanging disk cannot stop the member. */
   #dropWaiting(): void {
-    this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
+    this.#beginAgain({ revision: this.lastRevision, wallMs: this.#lastMs });
   }
 
   /** Runs changes of the database one at a time. A failure disables the archive, but does not stop the member. */

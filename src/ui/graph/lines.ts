@@ -36,16 +36,7 @@ export class LinePaths {
       // Always draw from top to bottom, so that the dashes of the two opposite lines of a cycle lie on top of each
       // other.
       const end = to.column * this.#columnWidth + this.#nameWidth(line.to);
-      const [[x1, y1], [x2, y2]] =
-        from.y < to.y
-          ? [
-              [x, from.y],
-              [end, to.y],
-            ]
-          : [
-              [end, to.y],
-              [x, from.y],
-            ];
+      const [x1, y1, x2, y2] = from.y < to.y ? [x, from.y, end, to.y] : [end, to.y, x, from.y];
       const side = Math.max(x, end) + loopWidth;
       return `M${x1} ${y1}C${side} ${y1} ${side} ${y2} ${x2} ${y2}`;
     }

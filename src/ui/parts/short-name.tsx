@@ -1,4 +1,5 @@
 import { Fragment } from 'preact';
+import { linkTo } from '../route.ts';
 
 /** A name in a headline may wrap on a phone if it is longer than this. */
 const maxShortName = 16;
@@ -18,4 +19,14 @@ export function MemberNames({ members }: { readonly members: readonly { readonly
       <span class={classOfName(id)}>{id}</span>
     </Fragment>
   ));
+}
+
+/** Links to the pages of services or nodes, separated by commas. */
+export function Links({ page, names }: { readonly page: string; readonly names: readonly string[] }) {
+  return names.map((name, i) => [
+    i > 0 && ', ',
+    <a key={name} href={linkTo(page, name)}>
+      {name}
+    </a>,
+  ]);
 }

@@ -3,12 +3,12 @@ import './strokes.css';
 
 interface StrokesProps {
   readonly up: number;
-  readonly unhealthy?: number;
-  readonly unknown?: number;
+  readonly unhealthy: number;
+  readonly unknown: number;
   /** The number of removed instances, which are drawn as dashed strokes. */
-  readonly missing?: number;
+  readonly missing: number;
   /** If no instance is left to call, the unhealthy strokes are red instead of amber. */
-  readonly isDown?: boolean;
+  readonly isDown: boolean;
   readonly height?: number;
   /** Draws the strokes in groups of five, so that they are easy to count. */
   readonly isGrouped?: boolean;
@@ -19,19 +19,13 @@ interface StrokesProps {
  * is shifted down, and any other instance has only the two ends. Screen readers get the numbers from the text beside
  * it.
  */
-export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, ...look }: StrokesProps) {
-  const { isDown = false, height = 12, isGrouped = true } = look;
+export function Strokes({ isDown, height = 12, isGrouped = true, ...counts }: StrokesProps) {
   const paths = { up: '', unhealthy: '', unknown: '', missing: '' };
-  const statuses: readonly (readonly [keyof typeof paths, number])[] = [
-    ['up', up],
-    ['unknown', unknown],
-    ['unhealthy', unhealthy],
-    ['missing', missing],
-  ];
+  const statuses = ['up', 'unknown', 'unhealthy', 'missing'] as const;
   let x = 1;
   let drawn = 0;
-  for (const [status, count] of statuses) {
-    for (let i = 0; i < count; i++) {
+  for (const status of statuses) {
+    for (let i = 0; i < counts[status]; i++) {
       if (isGrouped && drawn > 0 && drawn % 5 === 0) x += 2;
       paths[status] += strokeOf(status, x, height);
       x += 3;
@@ -40,7 +34,7 @@ export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, ...look }
   }
   return (
     <svg class={isDown ? 'strokes down' : 'strokes'} width={Math.max(2, x - 2)} height={height} aria-hidden="true">
-      {statuses.map(([status]) => paths[status] && <path key={status} class={status} d={paths[status]} />)}
+      {statuses.map((status) => paths[status] && <path key={status} class={status} d={paths[status]} />)}
     </svg>
   );
 }

@@ -17,9 +17,7 @@ type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
 /** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
-  if (loss.kind === 'drain' && catalog && maintenanceClauseOf(catalog, loss.instance))
-    return nodeDrainOf(loss, catalog);
-  return ownClauseOf(loss, refusals, ['', '']) + sequelOf(loss, true);
+  return nodeDrainOf(loss, catalog) ?? ownClauseOf(loss, refusals, ['', '']) + sequelOf(loss, true);
 }
 
 /** @param earlier the failures that are over, oldest first */
@@ -90,8 +88,8 @@ export function clauseOfAll(
 ): string {
   const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
   const labels = labelsOf(losses);
-  if (latest.kind === 'drain' && catalog && maintenanceClauseOf(catalog, latest.instance))
-    return `${nodeDrainOf(latest, catalog)}, with ${subjectOf(labels).replace('I', 'i')}`;
+  const nodeDrain = nodeDrainOf(latest, catalog);
+  if (nodeDrain) return `${nodeDrain}, with ${subjectOf(labels).replace('I', 'i')}`;
   if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
     return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
   // The clause on missing heartbeats has one time, which must be true of all instances.
@@ -101,8 +99,8 @@ export function clauseOfAll(
   return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : latest, refusals, labels);
 }
 
-function nodeDrainOf(loss: Loss, catalog: Scene['catalog']): string {
-  return maintenanceClauseOf(catalog, loss.instance, loss.event) ?? '';
+function nodeDrainOf({ kind, instance, event }: Loss, catalog: Sources['catalog']): string | undefined {
+  return kind === 'drain' && catalog ? maintenanceClauseOf(catalog, instance, event) : undefined;
 }
 
 function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): string {

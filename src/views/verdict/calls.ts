@@ -159,7 +159,7 @@ function isUnanswered(callReport: StoredCallReport): boolean {
   return hasMostlyFailed(callReport) && callReport.failure === 'connection';
 }
 
-export function append<Item>(groups: Map<string, Item[]>, key: string, item: Item): void {
+export function append<Key, Item>(groups: Map<Key, Item[]>, key: Key, item: Item): void {
   const group = groups.get(key);
   if (group) group.push(item);
   else groups.set(key, [item]);

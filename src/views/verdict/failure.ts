@@ -1,7 +1,6 @@
 /** Chooses the failure that a verdict names. */
 
 import { leadingNames } from '../../base/top-n.ts';
-import type { LocalEvents } from '../../history/local-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance } from '../../model/machine.ts';
 import { standingOf } from '../../model/traffic.ts';
@@ -10,18 +9,14 @@ import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';
 import { removalOf } from '../service-past.ts';
+import type { Records } from './index.ts';
 import type { Shortage } from './shortage.ts';
-
-interface Sources {
-  readonly history: LocalEvents;
-  readonly refusals?: Refusals | undefined;
-}
 
 /** Chooses the newest failure that leaves a vacancy, or else the unhealthy instance with the lowest id, so that all members agree. */
 export function failureOf(
   listed: ListedService | undefined,
   shortage: Shortage,
-  { history, refusals }: Sources,
+  { history, refusals }: Pick<Records, 'history' | 'refusals'>,
 ): Failure | undefined {
   const vacancy = shortage.failures.at(-1) ?? shortage.alarming.at(-1);
   const id = vacancy?.of.id ?? leadingNames(shortage.spare, 1)[0] ?? '';

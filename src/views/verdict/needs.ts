@@ -18,6 +18,14 @@ export const maxMissing = 10_000;
 
 const maxKeyedDependents = 4;
 
+export function* examinedMissing(catalog: ReadonlyCatalog): Iterable<string> {
+  let left = maxMissing;
+  for (const name of catalog.dependents.missing) {
+    if (left-- === 0) break;
+    yield name;
+  }
+}
+
 /** Returns the environments of the listed instances that depend on a service. */
 export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
   const needs: Environments = new Set();

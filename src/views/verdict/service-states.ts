@@ -9,7 +9,7 @@ import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf } from '../../m
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
-import { maxMissing } from './needs.ts';
+import { examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
 
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
@@ -69,11 +69,7 @@ function* namesIn(catalog: ReadonlyCatalog, failing: Iterable<string>, needed: I
   for (const { name } of catalog.allServices()) yield name;
   yield* failing;
   yield* needed;
-  let left = maxMissing;
-  for (const name of catalog.dependents.missing) {
-    if (left-- === 0) break;
-    yield name;
-  }
+  yield* examinedMissing(catalog);
 }
 
 function* findingNodeStates(catalog: ReadonlyCatalog): Sliced<readonly NodeState[]> {

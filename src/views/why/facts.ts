@@ -97,9 +97,7 @@ export function* collectingFacts({
     if (clause) updates++;
   }
 
-  for (const {
-    outage: { loss: cause },
-  } of chain.slice(-maxDependencies)) {
+  for (const cause of chain.slice(-maxDependencies).map((each) => each.outage.loss)) {
     addLoss('change', cause);
     if (cause.release) add('change', cause.release.event, releaseClauseOf(cause.release));
   }

@@ -4,6 +4,7 @@ import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { append } from '../verdict/calls.ts';
 import type { ReadBudget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
@@ -148,9 +149,7 @@ export function* findingDependents(
   for (const [name, { instance }] of yield* findingFirstOfEach(failures, () => true)) {
     for (const dependency of instance.registration.metadata.dependencies ?? []) {
       if (slice.isOver()) yield;
-      const names = failed.get(dependency) ?? [];
-      names.push(name);
-      failed.set(dependency, names);
+      append(failed, dependency, name);
     }
   }
   const found = new Set([service]);

@@ -1,4 +1,6 @@
+import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
+import { addressFrom } from '../../../base/loopback.ts';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
 import { roleOf } from '../../../model/member-role.ts';
@@ -14,7 +16,6 @@ import { NoLeader } from '../../parts/cluster/no-leader.tsx';
 import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { MemberNames } from '../../parts/short-name.tsx';
 import { duration, Since, secondsSince } from '../../parts/time.tsx';
@@ -24,7 +25,6 @@ import type { PageComponent } from '../page.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
-import { OtherMembers } from './other-members.tsx';
 import { SourceLists } from './sources.tsx';
 import './cluster.css';
 
@@ -171,14 +171,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
     return hasProblem(status) ? <span class="warn">The cluster needs attention.</span> : 'The cluster is healthy.';
   };
   return (
-    <PageTitle
-      headline={
-        <>
-          {isLost.value && <LostSince />}
-          {statement()}
-        </>
-      }
-    >
+    <PageTitle showsAge={isLost.value} headline={statement()}>
       {counted(members.length, 'member')}
       {isWorking ? `, leader ${leader}, ${tolerates}` : '.'} {isWorking && since !== null && <Elected since={since} />}
     </PageTitle>
@@ -256,5 +249,31 @@ function Logs({ members }: { readonly members: readonly MemberStatus[] }) {
         ))}
       </tbody>
     </table>
+  );
+}
+
+interface OtherMembersProps {
+  readonly members: readonly MemberStatus[];
+  /** The text that introduces the links. */
+  readonly children: string;
+}
+
+/** Renders links to the same page at the other members. */
+function OtherMembers({ members, children }: OtherMembersProps) {
+  const others = members
+    .map(({ id, rest_address }) => ({ id, url: addressFrom(location.hostname, rest_address) }))
+    .filter(({ url }) => /^https?:/.test(url) && url !== location.origin);
+  if (others.length === 0) return null;
+  return (
+    <>
+      {` ${children} `}
+      {others.map(({ id, url }, i) => (
+        <Fragment key={id}>
+          {i > 0 && (i === others.length - 1 ? ' or ' : ', ')}
+          <a href={`${url}/ui/${location.hash}`}>{id}</a>
+        </Fragment>
+      ))}
+      .
+    </>
   );
 }

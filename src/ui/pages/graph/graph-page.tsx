@@ -18,7 +18,6 @@ import { useLayout } from '../../graph/use-layout.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { usePointer } from '../../parts/lists/pointer.ts';
@@ -163,14 +162,7 @@ function Headline({ graph: { services, startup_order, cycles }, problems, shown 
   const start = services.length === 1 ? 'starts' : 'start';
   const steps = `${counted(services.length, 'service')} ${start} in ${counted(startup_order.length, 'step')}.`;
   return (
-    <PageTitle
-      headline={
-        <>
-          <LostSince />
-          {hasOutages(problems) ? <Outages problems={problems} linkOf={linkToSelect} /> : steps}
-        </>
-      }
-    >
+    <PageTitle showsAge headline={hasOutages(problems) ? <Outages problems={problems} linkOf={linkToSelect} /> : steps}>
       {hasOutages(problems) && steps}
       {[...absentByVerdict(shown)].map(([text, names]) => {
         const isRemote = shown.get(names[0] ?? '')?.icon === 'remote';
@@ -395,12 +387,10 @@ function Tools({ names, subject, selected, shows }: ToolsProps) {
   );
 }
 
-interface StepsProps {
-  readonly graph: DependencyGraph;
+interface StepsProps extends Pick<GraphProps, 'graph' | 'query'> {
   readonly services: ReadonlyMap<string, GraphService>;
   readonly outage: OutageImpact | null;
   readonly isShown: (name: string) => boolean;
-  readonly query: Readonly<Record<string, string>>;
 }
 
 /** Lists the start-up steps. This is the diagram's content for keyboard users, screen readers and phones. */

@@ -3,15 +3,17 @@ import type { IdentityRecord } from '../../../model/tokens.ts';
 import { session } from '../../access/session.ts';
 import { foldersOf } from '../../consul/key-names.ts';
 import { readablePrefixes } from '../../consul/key-rights.ts';
+import { toEditable } from '../../consul/values.ts';
 import { hasLeader, state } from '../../live/freshness.ts';
 import { callerText, useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
+import { draftOf } from './drafts.ts';
+import { Editor } from './editor.tsx';
 import { Folder } from './folder.tsx';
 import { KeyDetails } from './key-details.tsx';
-import { NewKey } from './new-key.tsx';
 import './keys.css';
 
 const Keys: PageComponent = ({ query }) => {
@@ -69,5 +71,25 @@ function Path({ name }: { readonly name: string }) {
         </a>
       ))}
     </nav>
+  );
+}
+
+function NewKey({ folder, identity }: { readonly folder: string; readonly identity: IdentityRecord }) {
+  const [draft = { key: folder, seen: null, ...toEditable(new Uint8Array()) }, change] = draftOf(
+    identity,
+    'folder',
+    folder,
+  );
+  const openedAt = location.hash;
+  const end = (isSaved: boolean) => {
+    change(null);
+    // The user can have opened another page while the key was being saved.
+    if (location.hash === openedAt) location.hash = linkTo('keys', null, isSaved ? { key: draft.key } : { folder });
+  };
+  return (
+    <>
+      <PageTitle headline="New key">Each / in the name ends a folder.</PageTitle>
+      <Editor draft={draft} isNew onChange={change} onEnd={end} />
+    </>
   );
 }

@@ -3,7 +3,6 @@ import type { LockRecord, LocksPage } from '../../../model/locks/locks.ts';
 import { useView } from '../../live/use-view.ts';
 import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Since } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
@@ -57,14 +56,7 @@ function Headline({ page: { total }, query }: { readonly page: LocksPage; readon
   const subject = total === 0 ? 'No lock' : counted(total, 'lock');
   const filters = `${query.name ? ` named ${query.name}` : ''}${query.environment ? ` in ${query.environment}` : ''}`;
   return (
-    <PageTitle
-      headline={
-        <>
-          <LostSince />
-          {`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}
-        </>
-      }
-    >
+    <PageTitle showsAge headline={`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}>
       A lock is listed while a client holds it or waits for it, for example with{' '}
       <code>chora-manifest lock NAME -- COMMAND</code>. Locks on Consul's keys belong to sessions.
     </PageTitle>

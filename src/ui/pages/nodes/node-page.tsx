@@ -3,8 +3,7 @@ import { isNodeInstance, nodeKey, standsForNodes } from '../../../model/nodes/no
 import { isServing } from '../../../model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
-import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
 import { capitalised, count, counted } from '../../parts/words.ts';
@@ -48,14 +47,7 @@ function Node({ name }: { readonly name: string }) {
   ];
   return (
     <div class="nodes">
-      <PageTitle
-        headline={
-          <>
-            <LostSince />
-            Node {name} <span class={node.colour}>is {node.text}</span>.
-          </>
-        }
-      >
+      <PageTitle showsAge headline={verdictHeadline(`Node ${name}`, node)}>
         {instances.length > 0 &&
           `${count(instances.filter(isServing).length)} of ${counted(instances.length, 'instance')} serving. `}
         {node.problems.map((problem, i) => (

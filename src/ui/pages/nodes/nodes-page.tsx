@@ -3,7 +3,6 @@ import { allNodes } from '../../../model/nodes/nodes.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
@@ -45,13 +44,11 @@ const NodesPage: PageComponent = () => {
   return (
     <div class="nodes">
       <PageTitle
+        showsAge
         headline={
-          <>
-            <LostSince />
-            <span class={troubled > 0 ? 'warn' : ''}>
-              {troubled > 0 ? counted(troubled, 'node needs', 'nodes need') : 'No node needs'} attention.
-            </span>
-          </>
+          <span class={troubled > 0 ? 'warn' : ''}>
+            {troubled > 0 ? counted(troubled, 'node needs', 'nodes need') : 'No node needs'} attention.
+          </span>
         }
       >
         {counted(all.total, 'node')}

@@ -1,5 +1,6 @@
-import type { Overview } from '../../../model/overview.ts';
+import type { Overview, ServiceNote } from '../../../model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
+import { Icon } from '../../parts/icon.tsx';
 import { reportText } from '../../parts/report-text.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
@@ -40,5 +41,21 @@ export function Notes({ overview }: { readonly overview: Overview }) {
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}
       </ul>
     </section>
+  );
+}
+
+export function VanishedText({ note: { service, text } }: { readonly note: ServiceNote }) {
+  return (
+    <>
+      <Icon name="deregistered" isNamed={false} />
+      <div>
+        <p>
+          <a href={linkTo('services', service)}>
+            <b>{service}</b>
+          </a>
+          <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
+        </p>
+      </div>
+    </>
   );
 }

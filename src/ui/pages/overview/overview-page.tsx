@@ -3,7 +3,7 @@ import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { roleOf } from '../../../model/member-role.ts';
 import type { Overview as OverviewValue } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
-import { troubleClauses } from '../../../model/trouble.ts';
+import { type TroubleClause, troubleClauses } from '../../../model/trouble.ts';
 import { hasLeader, isLost } from '../../live/freshness.ts';
 import { replacedClusters, useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/cluster-attention.tsx';
@@ -15,9 +15,9 @@ import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { NodeAttention } from '../../parts/node-attention.tsx';
 import { NeedAttention } from '../../parts/outages.tsx';
 import { classOfName, MemberNames } from '../../parts/short-name.tsx';
+import { isOutage } from '../../parts/shown-verdict.ts';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
@@ -25,7 +25,6 @@ import { Empty } from './overview-empty.tsx';
 import { Notes } from './overview-notes.tsx';
 import { ProblemList } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
-import { Trouble } from './overview-trouble.tsx';
 import './overview.css';
 
 /** The page lists this many recent changes, which is about what fits on one screen. */
@@ -97,14 +96,7 @@ function Headline({ status, overview }: HeadlineProps) {
     // move.
     return (
       <div style={{ minHeight: `${heightPx.current}px` }}>
-        <PageTitle
-          headline={
-            <>
-              <LostSince />
-              {counted(instances, 'instance')} of {countedServices(overview)}.
-            </>
-          }
-        >
+        <PageTitle showsAge headline={`${counted(instances, 'instance')} of ${countedServices(overview)}.`}>
           {problems > 0 && <NeedAttention services={problems} />}
         </PageTitle>
       </div>
@@ -217,5 +209,30 @@ function Members({ status }: { readonly status: ClusterStatus }) {
         </tbody>
       </table>
     </section>
+  );
+}
+
+/** Shows the sentence of `status` that names the services in trouble. */
+function Trouble({ clauses }: { readonly clauses: readonly TroubleClause[] }) {
+  return clauses.map(({ service, problem, text }, i) => (
+    <span key={i} class={problem && isOutage(problem) ? 'bad' : 'warn'}>
+      {service && (
+        <a class={classOfName(service)} href={linkTo('services', service)}>
+          {service}
+        </a>
+      )}
+      {text}
+    </span>
+  ));
+}
+
+/** Names the node that needs attention, or counts the nodes if several do. */
+function NodeAttention({ overview }: { readonly overview: OverviewValue }) {
+  const { node_problems: [first] = [], node_problems_total: total = 0 } = overview;
+  if (!first) return null;
+  return (
+    <a class="warn" href={linkTo('nodes', total === 1 ? first.node : null)}>
+      {total === 1 ? `Node ${first.node} needs` : `${count(total)} nodes need`} attention.
+    </a>
   );
 }

@@ -1,4 +1,3 @@
-import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
@@ -19,6 +18,7 @@ import { isElecting } from '../../parts/cluster/election.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
+import { Links } from '../../parts/short-name.tsx';
 import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
@@ -27,9 +27,9 @@ import { linkTo } from '../../route.ts';
 import { breaksDependents, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { ProblemFacts } from './overview-facts.tsx';
+import { VanishedText } from './overview-notes.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
-import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
 import type { RowNames } from './row-facts.ts';
 
@@ -301,12 +301,7 @@ function Impact({ problem }: { readonly problem: Problem }) {
   return (
     <>
       {breaksDependents(problem) ? 'Breaks ' : 'At risk: '}
-      {dependents.map((name, position) => (
-        <Fragment key={name}>
-          {position > 0 && ', '}
-          <a href={linkTo('services', name)}>{name}</a>
-        </Fragment>
-      ))}
+      <Links page="services" names={dependents} />
       {others > 0 && ` and ${count(others)} more`}
       {isDownInProduction(problem) && ' in production. The list covers all environments'}.
     </>

@@ -1,9 +1,9 @@
 import type { Problem, Silence } from '../../../model/overview.ts';
 import { Icon } from '../../parts/icon.tsx';
+import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { Since, withLocalTimes } from '../../parts/time.tsx';
 import { capitalised } from '../../parts/words.ts';
-import { linkTo } from '../../route.ts';
 import { isListedIn } from './overview-words.ts';
 
 interface SilenceProps {
@@ -43,13 +43,4 @@ export function SilenceText({ silence, problems }: SilenceProps) {
       </div>
     </>
   );
-}
-
-function Links({ page, names }: { readonly page: string; readonly names: readonly string[] }) {
-  return names.map((name, i) => [
-    i > 0 && ', ',
-    <a key={name} href={linkTo(page, name)}>
-      {name}
-    </a>,
-  ]);
 }

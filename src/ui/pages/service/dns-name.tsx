@@ -11,14 +11,14 @@ interface Agent {
   readonly DebugConfig?: { readonly DNSPort?: number };
 }
 
-interface DnsNameProps {
+export interface AddressProps {
   readonly name: string;
   readonly instances: readonly InstanceRecord[];
   readonly consul: readonly ConsulEntry[];
 }
 
 /** Shows the name of a service in DNS, if the member serves DNS and an instance has a host and a port. */
-export function DnsName({ name, instances, consul }: DnsNameProps) {
+export function DnsName({ name, instances, consul }: AddressProps) {
   const hasEndpoint = consul.length > 0 || instances.some(({ interfaces }) => endpointsOf(interfaces).length > 0);
   const agent = useResponse(hasEndpoint ? 'agent' : null, () =>
     askMember<Agent>({ method: 'GET', path: '/v1/agent/self' }),

@@ -4,8 +4,7 @@ import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { usualOf, workingText } from '../../../model/verdict.ts';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
-import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { servingCount, shownVerdict, verdictOfService, workingCount } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
 import { countOf } from '../problem-summary.ts';
@@ -24,16 +23,8 @@ export function Headline({ summary, problem, graph }: HeadlineProps) {
   const inGraph = graph?.edges.filter(({ from, to }) => to === name && from !== name).length ?? 0;
   const dependents = Math.max(inGraph, summary.dependents, problem?.dependents_total ?? 0);
   const verdict = verdictOfService(summary, problem);
-  const { text, colour } = shownVerdict(verdict);
   return (
-    <PageTitle
-      headline={
-        <>
-          <LostSince />
-          {name} <span class={colour}>is {text}</span>.
-        </>
-      }
-    >
+    <PageTitle showsAge headline={verdictHeadline(name, shownVerdict(verdict))}>
       <span class="short">{capitalised(countsOf(summary))}</span>.{' '}
       {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
       {versionsText(summary.versions.filter(statedVersion))}

@@ -8,6 +8,7 @@ import { useEffect, useState } from 'preact/hooks';
 export function onDemand<Props extends object>(
   load: () => Promise<ComponentType<Props>>,
   placeholder: ComponentChildren = null,
+  failure = 'This part could not be loaded. Reload the page.',
 ) {
   let Loaded: ComponentType<Props> | undefined;
   const loading = async () => {
@@ -26,6 +27,6 @@ export function onDemand<Props extends object>(
       [],
     );
     if (Loaded) return <Loaded {...props} />;
-    return outcome === 'failed' ? <p role="alert">This part could not be loaded. Reload the page.</p> : placeholder;
+    return outcome === 'failed' ? <p role="alert">{failure}</p> : placeholder;
   };
 }

@@ -193,7 +193,6 @@ function isEqual(one: Ttl, other: Ttl): boolean {
 
 interface RowProps extends LeaseProps {
   readonly service: string;
-  readonly instance: InstanceRecord;
   readonly isFailing: boolean;
   /** The field is set if the instance has an alarm from callers. */
   readonly calls: ShownVerdict | undefined;

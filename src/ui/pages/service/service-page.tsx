@@ -17,8 +17,7 @@ import { useView } from '../../live/use-view.ts';
 import { worstCheck } from '../../parts/checks.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
-import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
@@ -32,7 +31,6 @@ import { linkTo, type PageRoute } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
 import { countOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
-import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { useConsulEntries } from './consul-entries.ts';
 import { DnsName } from './dns-name.tsx';
 import { Headline } from './headline.tsx';
@@ -42,6 +40,11 @@ import { Instances } from './service-instances.tsx';
 import { ServingChart } from './serving-chart.tsx';
 import './service.css';
 
+const ActionDialog = onDemand(
+  async () => (await import('./actions/action-dialog.tsx')).ActionDialog,
+  null,
+  'The dialog could not be loaded. Reload the page, and try again.',
+);
 const ConsulFacts = onDemand(async () => (await import('./consul-facts.tsx')).ConsulFacts);
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
 const DrainList = onDemand(async () => (await import('./drains.tsx')).DrainList);
@@ -107,7 +110,7 @@ function Service({ name, query }: ServiceProps) {
   const why = held.current && <Findings explanation={held.current} hasProblem={problem !== undefined} />;
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
-    <LoadedDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
+    <ActionDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
   );
   if (!summary) {
     return (
@@ -259,7 +262,6 @@ function Unregistered({ name, problem, explanation, history }: UnregisteredProps
   const verdict = problem
     ? verdictOfProblem(problem)
     : (missing?.verdict ?? explanation?.verdict ?? verdictWith(missing ? 'missing' : 'stopped'));
-  const { text, colour } = shownVerdict(verdict);
   const registered = missing?.required_by.length ?? 0;
   // Take the greater of two counts. The overview covers only the worst problems, but it also counts removed dependents.
   const dependents = Math.max(registered, problem?.dependents_total ?? 0);
@@ -268,14 +270,7 @@ function Unregistered({ name, problem, explanation, history }: UnregisteredProps
   const address = last && addressOf(last.record.interfaces);
   return (
     <>
-      <PageTitle
-        headline={
-          <>
-            <LostSince />
-            {name} <span class={colour}>is {text}</span>.
-          </>
-        }
-      >
+      <PageTitle showsAge headline={verdictHeadline(name, shownVerdict(verdict))}>
         It is not registered{here}.{verdict.served_before && ` ${capitalised(countOf(verdict))}.`}
         {dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
       </PageTitle>

@@ -1,9 +1,9 @@
 import type { Explanation } from '../../../model/causes/explanation.ts';
 import { reportText } from '../../parts/report-text.tsx';
+import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict } from '../../parts/shown-verdict.ts';
 import { clockTime, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { linkTo } from '../../route.ts';
 import { linesOf } from './why-lines.ts';
 import './sections.css';
 
@@ -45,12 +45,7 @@ export function Why({ explanation, hasProblem }: WhyProps) {
       {affected.length > 0 && (
         <p>
           {'Affected: '}
-          {affected.slice(0, shownAffected).map((service, i) => [
-            i > 0 && ', ',
-            <a key={service} href={linkTo('services', service)}>
-              {service}
-            </a>,
-          ])}
+          <Links page="services" names={affected.slice(0, shownAffected)} />
           {affected.length > shownAffected && ` and ${count(affected.length - shownAffected)} more`}
         </p>
       )}

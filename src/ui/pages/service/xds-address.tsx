@@ -1,10 +1,9 @@
-import type { InstanceRecord } from '../../../model/records.ts';
 import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts';
 import { isXdsLabel } from '../../../model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { ConsulEntry } from './consul-entries.ts';
+import type { AddressProps } from './dns-name.tsx';
 import './sections.css';
 
 const reasons: Readonly<Record<XdsObstacle, string>> = {
@@ -16,14 +15,8 @@ const reasons: Readonly<Record<XdsObstacle, string>> = {
 /** The page links to at most this many instances for each reason. */
 const shownIds = 3;
 
-interface XdsAddressProps {
-  readonly name: string;
-  readonly instances: readonly InstanceRecord[];
-  readonly consul: readonly ConsulEntry[];
-}
-
 /** Shows the address at which gRPC clients dial a service, and the instances that they miss. */
-export function XdsAddress({ name, instances, consul }: XdsAddressProps) {
+export function XdsAddress({ name, instances, consul }: AddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
   // A service from Consul's API keeps its original name in xDS.
   const original = consul[0]?.Service.Service ?? name;

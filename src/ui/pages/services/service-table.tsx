@@ -53,16 +53,7 @@ const columns: Readonly<Record<string, Column>> = {
   name: {
     title: 'Service',
     key: ({ name }) => name,
-    show: (service, { icon, text }) => (
-      <>
-        <Icon name={icon} label={text} />
-        <a href={linkTo('services', service.name)} aria-label={service.name}>
-          <b>
-            <InstanceId id={service.name} />
-          </b>
-        </a>
-      </>
-    ),
+    show: ({ name }, verdict) => linkedName(name, verdict),
   },
   up: {
     title: 'Serving',
@@ -380,14 +371,7 @@ function GoneCells({ problem, environment }: { readonly problem: Problem; readon
   const { icon, text, colour } = shownVerdict(verdictIn(verdictOfProblem(problem), environment));
   return (
     <>
-      <td>
-        <Icon name={icon} label={text} />
-        <a href={linkTo('services', service)} aria-label={service}>
-          <b>
-            <InstanceId id={service} />
-          </b>
-        </a>
-      </td>
+      <td>{linkedName(service, { icon, text })}</td>
       <td class="number bad">0</td>
       <td class={colour} title={text}>
         {text}
@@ -399,6 +383,19 @@ function GoneCells({ problem, environment }: { readonly problem: Problem; readon
       <td class="wide" />
       <td class="wide" />
       <td class="wide number soft">{last_seen && <Since time={last_seen.at} suffix=" ago" />}</td>
+    </>
+  );
+}
+
+function linkedName(service: string, { icon, text }: Pick<ShownVerdict, 'icon' | 'text'>) {
+  return (
+    <>
+      <Icon name={icon} label={text} />
+      <a href={linkTo('services', service)} aria-label={service}>
+        <b>
+          <InstanceId id={service} />
+        </b>
+      </a>
     </>
   );
 }

@@ -9,7 +9,6 @@ import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
 import { countedServices, numberOfServices } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
@@ -18,7 +17,6 @@ import { Dropdown, environments, NameFilter, TextFilter, Tools } from '../../par
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, type PageRoute, replaceRoute, unknownParameters } from '../../route.ts';
 import { servingSentence } from '../overview/overview-words.ts';
-import type { PageComponent } from '../page.ts';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
 
@@ -103,11 +101,8 @@ function hasNoInstances({ instances, environments }: Problem, environment: strin
   return environments.some((each) => each.environment === environment && each.instances === 0);
 }
 
-const ServicesPage: PageComponent = ({ query }) => <AllServices query={query} />;
-export default ServicesPage;
-
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-function AllServices({ query: given }: { readonly query: Query }) {
+export default function ServicesPage({ query: given }: { readonly query: Query }) {
   const query = useMemo(() => withLongNames(given), [given]);
   const { value: overview } = useView('overview', []);
   const own = useView('status', []).value?.datacenter;
@@ -241,14 +236,7 @@ function Headline({ overview }: { readonly overview: Overview }) {
     return overview.failures_known_since ? 'No problem is known.' : `All services ${are} up.`;
   };
   return (
-    <PageTitle
-      headline={
-        <>
-          <LostSince />
-          {statement()}
-        </>
-      }
-    >
+    <PageTitle showsAge headline={statement()}>
       {countedServices(overview)}, {counted(instances, 'instance')}.{' '}
       {hasOutages(problems) && <NeedAttention services={total} />}
     </PageTitle>

@@ -1,10 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { HistoryPage } from '../../../model/history.ts';
+import { type ClusterEvent, disturbances } from '../../../model/causes/cluster-events.ts';
+import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { ShownView } from '../../live/use-view.ts';
-import { isLongAgo, timeZone } from '../time.tsx';
+import { Icon } from '../icon.tsx';
+import { clockTime, exactTime, isLongAgo, timeZone } from '../time.tsx';
 import { ChangeRow, type ChangeRowProps } from './change-row.tsx';
-import { ClusterEventRow, withEvents } from './cluster-event-row.tsx';
 import { usePointer } from './pointer.ts';
 import { Skippable } from './skippable.tsx';
 
@@ -141,4 +142,30 @@ function useHeldPage({ key, value }: ShownView<HistoryPage>, isHeld: boolean): H
 
 function newestOf(page: HistoryPage | null): number {
   return page?.changes[0]?.revision ?? 0;
+}
+
+/**
+ * Merges the registry's own events into a list of changes. All three lists have the latest entry first. An event
+ * happened after the change with its revision, so it stands above that change.
+ */
+function withEvents(
+  changes: readonly PastChange[],
+  events: readonly ClusterEvent[] = [],
+): readonly (PastChange | ClusterEvent)[] {
+  return events.length === 0 ? changes : [...events, ...changes].sort((one, other) => other.revision - one.revision);
+}
+
+function ClusterEventRow({ event: { type, at, text, actor } }: { readonly event: ClusterEvent }) {
+  return (
+    <li class="cluster-event">
+      <time class="soft" dateTime={at} title={exactTime(at)}>
+        {clockTime(at)}
+      </time>
+      <Icon name={disturbances.has(type) ? 'degraded' : 'follower'} isNamed={false} />
+      <span class="what">
+        <b>Registry</b> {text}
+        {actor && <bdi class="soft"> By {actor}.</bdi>}
+      </span>
+    </li>
+  );
 }

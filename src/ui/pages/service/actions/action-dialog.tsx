@@ -16,7 +16,7 @@ import { effectsOf } from './effects.ts';
 
 const shownDependents = 10;
 
-export interface ActionDialogProps {
+interface ActionDialogProps {
   readonly action: Action;
   /** The current instances of the service. The predicted effects follow them while the dialog is open. */
   readonly instances: readonly InstanceRecord[];
