@@ -1,6 +1,6 @@
 import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
-import { RegistryError } from '../model/errors.ts';
+import { invalidParameter } from '../model/errors.ts';
 import { expiryCheck } from './calls/expiry-warnings.ts';
 import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';
@@ -44,7 +44,7 @@ export function readCertificates(file: string, setting: string): () => string {
     latest = read();
   } catch (error) {
     const message = `${setting} "${file}" cannot be used: ${(error as Error).message}. "chora-manifest ca" prints the CA of a cluster.`;
-    throw new RegistryError('invalid_parameter', message, { field: 'ca' });
+    throw invalidParameter('ca', message);
   }
   const where = `${setting} "${file}"`;
   const checkExpiry =

@@ -101,10 +101,6 @@ export { HeldLock } from './locks/held-lock.ts';
 export { LockLostError, LockNotAcquiredError } from './locks/lock-errors.ts';
 export type { ClientSettings, MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
 export type { KeepOptions, LeaderTerm } from './registration/keep-options.ts';
-export {
-  KeptRegistration,
-  type KeptState,
-  type StopOptions,
-  type StopReport,
-} from './registration/kept-registration.ts';
+export { KeptRegistration, type KeptState } from './registration/kept-registration.ts';
+export type { StopOptions, StopReport } from './registration/stopping.ts';
 export type { RunningService, ServeOptions, ServiceDefinition } from './serve/serve.ts';

@@ -3,7 +3,7 @@
  * only file that may search it. For a new case, add an `ErrorProblem`.
  */
 
-import { RegistryError } from '../model/errors.ts';
+import { invalidField, RegistryError } from '../model/errors.ts';
 
 export function isExpiredToken({ code, problem, message }: RegistryError): boolean {
   return problem === 'token_expired' || (code === 'unauthorized' && message.startsWith('The token expired at '));
@@ -18,7 +18,7 @@ export function isUnknownField(field: string, error: unknown): boolean {
 export function cannotGuardError(field: 'min_up' | 'restart'): RegistryError {
   const task = field === 'min_up' ? 'keep a minimum of instances up' : 'guard a restart';
   const message = `The registry runs an older release, which cannot ${task}, so nothing was drained. Upgrade the members and gateways, or force the drain.`;
-  return new RegistryError('validation_error', message, { field });
+  return invalidField(field, message);
 }
 
 /** Whether a member has rejected a request for a token because the member does not know one of its rights yet. */

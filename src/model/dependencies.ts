@@ -52,16 +52,9 @@ export interface DependencyGraph {
 }
 
 /** A direct or indirect dependency or dependent of the service that a query asks about. */
-export interface RelatedService {
-  readonly name: string;
-  readonly status: ServiceHealth;
-  readonly instances: number;
-  readonly instances_up: number;
-  readonly instances_unhealthy: number;
+export interface RelatedService extends Omit<ServiceNode, 'dependencies'> {
   /** This is false if the two services are related only through other services. */
   readonly direct: boolean;
-  /** Whether the service is up. Members of earlier releases omit it. */
-  readonly verdict?: Verdict | undefined;
 }
 
 const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;

@@ -96,3 +96,13 @@ export class RegistryError extends Error {
     return retryableCodes.has(this.code);
   }
 }
+
+/** @param field the path of a field in the body of a request. It is empty or absent if the body as a whole is invalid */
+export function invalidField(field: string | undefined, message: string, value?: unknown): RegistryError {
+  return new RegistryError('validation_error', message, { field: field || undefined, value });
+}
+
+/** @param field the name of a query parameter, or of an option of the client */
+export function invalidParameter(field: string, message: string, value?: unknown): RegistryError {
+  return new RegistryError('invalid_parameter', message, { field, value });
+}

@@ -1,4 +1,4 @@
-import { RegistryError } from './errors.ts';
+import { invalidField } from './errors.ts';
 import type { Ttl } from './records.ts';
 
 /** The defaults and bounds for lease times that the operator has configured, in seconds. */
@@ -34,18 +34,18 @@ export function completeTtl(asked: Partial<Ttl>, policy: TtlPolicy): Ttl {
   };
   for (const [key, value] of Object.entries(asked)) {
     if (value === undefined || (value >= policy.minimumSeconds && value <= policy.maximumSeconds)) continue;
-    throw new RegistryError(
-      'validation_error',
+    throw invalidField(
+      `ttl.${key}`,
       `ttl.${key} must be between ${policy.minimumSeconds} and ${policy.maximumSeconds} seconds.`,
-      { field: `ttl.${key}`, value },
+      value,
     );
   }
   const { heartbeat_interval, unhealthy_after, remove_after } = complete;
   if (heartbeat_interval >= unhealthy_after || unhealthy_after >= remove_after) {
-    throw new RegistryError(
-      'validation_error',
+    throw invalidField(
+      'ttl',
       `ttl must satisfy heartbeat_interval < unhealthy_after < remove_after. With the defaults of the cluster the values are ${heartbeat_interval}, ${unhealthy_after} and ${remove_after}.`,
-      { field: 'ttl', value: complete },
+      complete,
     );
   }
   return complete;

@@ -98,7 +98,7 @@ function isSame(one: Check, other: Check): boolean {
 
 /**
  * Returns the time on the lease clock from which this check causes the removal of its instance. The time is infinite
- * unless the check is critical. The countdown starts anew when the instance registers again or the whole cluster
+ * unless the check is critical. The countdown starts over when the instance registers again or the whole cluster
  * restarts.
  */
 export function removalByCheck({ registration, checks, leaseRenewedAtMs }: InstanceHeader, position: number): number {

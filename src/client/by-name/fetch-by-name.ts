@@ -1,5 +1,6 @@
+import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import type { Environment } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { atLeast } from '../calls/arguments.ts';
@@ -75,7 +76,7 @@ export function fetchByName(source: FollowingClient | ServiceView, options: ByNa
     onMixedEnvironments: reportingClients.get(source)?.environment ? undefined : warnOfMixedEnvironments,
   };
   const services = 'follow' in source ? new FollowedServices(source, options.filters ?? {}) : servicesInView(source);
-  const balancers = new RecentMap<string, Balancer>(maxBalancers);
+  const balancerOf = memoize(new RecentMap<string, Balancer>(maxBalancers), (name) => new Balancer(name, settings));
   const earlierFetch = globalThis.fetch;
 
   const callByName = async (hop: Hop, limitMs: number): Promise<Response> => {
@@ -83,11 +84,7 @@ export function fetchByName(source: FollowingClient | ServiceView, options: ByNa
     const found = services.instancesOf(name, hop.init.signal);
     const records = 'then' in found ? await found : found;
     hop.init.signal?.throwIfAborted();
-    let balancer = balancers.get(name);
-    if (!balancer) {
-      balancer = new Balancer(name, settings);
-      balancers.set(name, balancer);
-    }
+    const balancer = balancerOf(name);
     balancer.update(records);
     return callService(balancer, hop, send, limitMs);
   };
@@ -133,17 +130,22 @@ function warnOfMixedEnvironments(service: string, environments: readonly Environ
 }
 
 function checkArguments(source: unknown, options: ByNameOptions): void {
-  const refuse = (field: string, message: string): never => {
-    throw new RegistryError('invalid_parameter', message, { field });
-  };
   const isClient = 'follow' in Object(source);
-  if (!isClient && !('pick' in Object(source))) refuse('source', 'Pass a ManifestClient or a view to fetchByName.');
+  if (!isClient && !('pick' in Object(source)))
+    throw invalidParameter('source', 'Pass a ManifestClient or a view to fetchByName.');
   const unknown = Object.keys(options).find((name) => !optionNames.includes(name));
   if (unknown)
-    refuse(unknown, `"${unknown}" is not an option of fetchByName. The options are ${optionNames.join(', ')}.`);
-  if (options.filters && !isClient) refuse('filters', 'A view has its own filter. To use "filters", pass the client.');
+    throw invalidParameter(
+      unknown,
+      `"${unknown}" is not an option of fetchByName. The options are ${optionNames.join(', ')}.`,
+    );
+  if (options.filters && !isClient)
+    throw invalidParameter('filters', 'A view has its own filter. To use "filters", pass the client.');
   const { reportAs = false } = options;
   if (reportAs !== false && !(typeof reportAs === 'string' && /^[a-z0-9-]{1,64}$/.test(reportAs)))
-    refuse('reportAs', 'reportAs must be the name of the calling service, such as "shop", or false to report nothing.');
+    throw invalidParameter(
+      'reportAs',
+      'reportAs must be the name of the calling service, such as "shop", or false to report nothing.',
+    );
   if (options.attemptTimeoutMs !== undefined) atLeast(1, 'attemptTimeoutMs', options.attemptTimeoutMs);
 }

@@ -1,7 +1,7 @@
 /** Decides which URLs belong to a service, and translates the URL of an instance into one of its service. */
 
 import { meantByName } from '../../model/consul/spellings.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { nameQuestion } from '../../model/validation/meant-name.ts';
 
@@ -22,7 +22,7 @@ export function parseServiceUrl({ protocol, hostname, port, username, password }
   }
   if (protocol === 'http:' && !port && !username && !password) return hostname;
   const message = `Begin the URL with http://${hostname}/. The address that an instance has registered decides the port, and whether the call uses TLS.`;
-  throw new RegistryError('invalid_parameter', message, { field: 'url' });
+  throw invalidParameter('url', message);
 }
 
 /** Reverses `Call.url`. Returns `undefined` unless the URL is the instance's address or lies below it. */
@@ -53,5 +53,5 @@ export function resolveLink(link: URL, records: readonly InstanceRecord[], type:
   const rival = found.find(({ host, pathname }) => pathname === best?.pathname && host !== best.host);
   if (!best || !rival) return best;
   const message = `The services '${best.host}' and '${rival.host}' both have the address ${link.host}. Begin the URL with the name of the service that you mean.`;
-  throw new RegistryError('invalid_parameter', message, { field: 'url' });
+  throw invalidParameter('url', message);
 }

@@ -2,7 +2,7 @@ import type { WhyQuery } from '../../model/causes/explanation.ts';
 import { isShortReason, maxReasonCharacters } from '../../model/causes/reasons.ts';
 import { maxMinUp } from '../../model/drains/guard.ts';
 import { withLongNames } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
 import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
@@ -28,7 +28,7 @@ export function checkAddresses(addresses: readonly unknown[]): void {
   if (!addresses.some((address) => Object.prototype.toString.call(address) === '[object Object]')) return;
   const message =
     'The first argument must be the address of a member, or a list of addresses. Settings are the second one.';
-  throw new RegistryError('invalid_parameter', message, { field: 'members' });
+  throw invalidParameter('members', message);
 }
 
 /** Pairs of an option's name in Python or on the command line, and its name in this client. */
@@ -50,29 +50,29 @@ export function checkOptionNames(options: object): void {
   }
   for (const [field, meant] of optionMeant) {
     if (!Object.hasOwn(options, field)) continue;
-    throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
+    throw invalidParameter(field, `"${field}" is not an option. Use "${meant}".`);
   }
   if (Object.hasOwn(options, 'reason')) {
     const message = '"reason" is not an option. Put it beside "name" and "id" in the first argument.';
-    throw new RegistryError('invalid_parameter', message, { field: 'reason' });
+    throw invalidParameter('reason', message);
   }
   // If a lease id in the options were ignored, the write could change the instance of another process.
   const field = ['lease_id', 'leaseId'].find((each) => Object.hasOwn(options, each));
   if (field === undefined) return;
   const message = `"${field}" is not an option. Put "lease_id" beside "name" and "id" in the first argument.`;
-  throw new RegistryError('invalid_parameter', message, { field });
+  throw invalidParameter(field, message);
 }
 
 /** @throws RegistryError `invalid_parameter` unless the value is a number of at least `least` */
 export function atLeast(least: number, field: string, value: number): number {
   if (typeof value === 'number' && value >= least) return value;
-  throw new RegistryError('invalid_parameter', `${field} must be a number, ${least} or more.`, { field, value });
+  throw invalidParameter(field, `${field} must be a number, ${least} or more.`, value);
 }
 
 /** Rejects a value that is no string. A URL would turn `undefined` into the name of a service. @throws RegistryError */
 export function checkText(field: string, value: unknown): void {
   if (typeof value === 'string') return;
-  throw new RegistryError('validation_error', `${field} must be a string.`, { field, value });
+  throw invalidField(field, `${field} must be a string.`, value);
 }
 
 /**
@@ -84,7 +84,7 @@ export function checkLeaseId(input: unknown): void {
   const { lease_id: value } = Object(input) as Readonly<Record<string, unknown>>;
   if (value === undefined || (Number.isSafeInteger(value) && Number(value) > 0)) return;
   const message = 'lease_id must be the lease_id from the response to the registration.';
-  throw new RegistryError('validation_error', message, { field: 'lease_id', value });
+  throw invalidField('lease_id', message, value);
 }
 
 /** @throws RegistryError if the name or the id of the instance is no string, or its lease id is invalid */
@@ -104,7 +104,7 @@ export function checkReason(input: unknown): void {
   if (reason === undefined) return;
   if (typeof reason === 'string' && isShortReason(reason) && !/\p{Surrogate}/u.test(reason)) return;
   const message = `reason must be valid Unicode text of at most ${maxReasonCharacters} characters.`;
-  throw new RegistryError('validation_error', message, { field: 'reason' });
+  throw invalidField('reason', message);
 }
 
 /**
@@ -115,11 +115,11 @@ export function checkReason(input: unknown): void {
 export function checkGuard(input: unknown): void {
   const { min_up = 0, force = false } = Object(input) as Readonly<Record<string, unknown>>;
   if (typeof force !== 'boolean') {
-    throw new RegistryError('validation_error', 'force must be true or false.', { field: 'force', value: force });
+    throw invalidField('force', 'force must be true or false.', force);
   }
   if (Number.isInteger(min_up) && Number(min_up) >= 0 && Number(min_up) <= maxMinUp) return;
   const message = `min_up must be a whole number from 0 to ${maxMinUp}.`;
-  throw new RegistryError('validation_error', message, { field: 'min_up', value: min_up });
+  throw invalidField('min_up', message, min_up);
 }
 
 /** Rejects what protobuf would omit or convert. @throws RegistryError that names the field */
@@ -128,15 +128,10 @@ export function checkWhyQuery({ service, at, environment, ...others }: WhyQuery)
   checkFilters({ environment });
   const [field] = Object.keys(others);
   if (field !== undefined) {
-    throw new RegistryError('invalid_parameter', `This call has no parameter "${field}". Use at, environment.`, {
-      field,
-    });
+    throw invalidParameter(field, `This call has no parameter "${field}". Use at, environment.`);
   }
   if (at === undefined || (typeof at === 'string' && isTime(at))) return;
-  throw new RegistryError('invalid_parameter', '"at" must be a time such as "2026-01-01T12:00:00Z".', {
-    field: 'at',
-    value: at,
-  });
+  throw invalidParameter('at', '"at" must be a time such as "2026-01-01T12:00:00Z".', at);
 }
 
 /**

@@ -38,6 +38,9 @@ const defaultDiscoverEveryMs = 60_000;
 const attemptShare = 0.5;
 export const leastAttemptMs = 250;
 
+/** A member ends a long poll a little late, so that many of them do not return at once. */
+export const shareOfWait = 1.1;
+
 export interface CallSettings {
   /** Bearer token. A function is called for each request, so the token can change. If it fails, reads go on without it. */
   readonly authToken?: TokenSource;

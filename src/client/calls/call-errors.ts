@@ -43,6 +43,11 @@ export function isMismatch(error: unknown): error is RegistryError {
   return error instanceof RegistryError && error.code === 'lease_mismatch';
 }
 
+/** Ignores the error if the registry does not list the instance, or lists it with another lease. */
+export function throwUnlessGone(error: unknown): void {
+  if (!isLost(error) && !isMismatch(error)) throw error;
+}
+
 export function asRegistryError(thrown: unknown): RegistryError {
   if (thrown instanceof RegistryError) return thrown;
   return new RegistryError('internal_error', errorText(thrown));

@@ -9,12 +9,9 @@ import type {
 } from '../../model/locks/locks.ts';
 import type { CallOptions, ReadOptions, ReadResponse } from '../../model/service.ts';
 import { newIdempotencyKey } from './arguments.ts';
-import { type Attempts, type Rules, read } from './attempts.ts';
+import { type Attempts, type Rules, read, shareOfWait } from './attempts.ts';
 import { isMembersNotFound } from './call-errors.ts';
 import { checkClaim, checkLocksQuery, checkRevocation } from './lock-arguments.ts';
-
-/** A member ends a long poll a little late, so that many of them do not return at once. */
-const shareOfWait = 1.1;
 
 /** A late renewal costs the lock, so it must not wait for other requests. */
 const renewal: Rules<never> = { isWrite: true, isUnlimited: true, expectsNotFound: true };

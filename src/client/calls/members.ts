@@ -1,5 +1,5 @@
 import { backoffMs, jittered } from '../../base/backoff.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Facilities } from './facilities.ts';
 import { introductionOf, type MemberIntroduction, statusOfFound } from './introduction.ts';
@@ -97,7 +97,7 @@ export class Members<M extends Reachable = RemoteMember> {
     this.#token = token;
     for (const address of new Set(addresses)) this.#add(address, transport.connect(address), true, null);
     if (this.#members.length === 0) {
-      throw new RegistryError('invalid_parameter', 'Name at least one member of the registry.', { field: 'members' });
+      throw invalidParameter('members', 'Name at least one member of the registry.');
     }
   }
 

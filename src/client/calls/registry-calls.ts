@@ -52,7 +52,7 @@ import {
   selectsNothing,
   withId,
 } from './arguments.ts';
-import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
+import { Attempts, type CallSettings, leastAttemptMs, type Rules, read, shareOfWait } from './attempts.ts';
 import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
 import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
@@ -62,9 +62,6 @@ import type { KnownMember } from './members.ts';
 import { SourceCalls } from './source-calls.ts';
 import { warnOnce } from './warnings.ts';
 import { type WatchCallOptions, Watches } from './watches.ts';
-
-/** A member ends a long poll a little late, so that many of them do not return at once. */
-const shareOfWait = 1.1;
 
 /** A member that hangs delays the responses of all others by this time. */
 const eachMemberMs = 2_000;

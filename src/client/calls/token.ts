@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 
 export type TokenSource = string | (() => string | Promise<string>) | null | undefined;
 
@@ -11,9 +11,8 @@ export async function bearerToken(source: TokenSource): Promise<string | undefin
   const token = (typeof source === 'function' ? await source() : source)?.trim();
   if (!token) return undefined;
   if (/^[\x20-\x7e]+$/.test(token)) return token;
-  throw new RegistryError(
-    'invalid_parameter',
+  throw invalidParameter(
+    'authToken',
     'authToken contains a line break or another character that is not printable ASCII. Check how it was copied.',
-    { field: 'authToken' },
   );
 }

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 
@@ -16,7 +16,7 @@ export function leaderAmong(instances: readonly InstanceRecord[], environment?: 
   const leaders = candidates.filter(({ leader }) => leader);
   if (environment === undefined && (leaders.length > 1 || new Set(candidates.map(electionIn)).size > 1)) {
     const message = `The service "${candidates[0]?.name}" elects a leader in each of several environments. Pass the environment as the second argument.`;
-    throw new RegistryError('invalid_parameter', message, { field: 'environment' });
+    throw invalidParameter('environment', message);
   }
   return leaders.find(({ metadata }) => metadata?.environment === environment) ?? leaders[0] ?? null;
 }

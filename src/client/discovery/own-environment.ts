@@ -6,7 +6,7 @@
  */
 
 import { environmentProblem, environmentSpelled } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, datacenterOf, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
@@ -21,7 +21,7 @@ export function checkedEnvironment(value: unknown, setting = 'environment'): Env
   const environment = environmentSpelled(value);
   if (environment) return environment;
   const message = `${setting} ${environmentProblem(value)}.`;
-  throw new RegistryError('invalid_parameter', message, { field: 'environment', value });
+  throw invalidParameter('environment', message, value);
 }
 
 export function isIn(record: InstanceRecord, environment: Environment): boolean {

@@ -1,3 +1,4 @@
+import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -18,7 +19,7 @@ export class Rotation {
   /** Each turn is changed in place, because the map counts every `set` as a new entry. */
   readonly #turns = new RecentMap<string, { next: number }>(maxServices);
   /** Caches the usable instances of each list. A view returns the same list object until the service changes. */
-  readonly #usable = new WeakMap<readonly InstanceRecord[], Usable>();
+  readonly #usableOf = memoize(new WeakMap<readonly InstanceRecord[], Usable>(), usableOf);
   readonly #random: () => number;
 
   /** @param random returns a number from 0 up to, but not including, 1 */
@@ -33,12 +34,7 @@ export class Rotation {
    * @returns `null` if there is no such instance
    */
   choose(instances: readonly InstanceRecord[]): InstanceRecord | null {
-    let found = this.#usable.get(instances);
-    if (!found) {
-      found = usableOf(instances);
-      this.#usable.set(instances, found);
-    }
-    const { usable, haveSameWeight } = found;
+    const { usable, haveSameWeight } = this.#usableOf(instances);
     const [first] = usable;
     if (!first) return null;
     if (!haveSameWeight) return this.#byWeight(usable);

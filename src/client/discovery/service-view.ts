@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { GroupedWatchQuery } from '../../model/queries/grouped-watch.ts';
 import { rejectFilters } from '../../model/queries/query-parameters.ts';
 import type { Environment, InstanceRecord, WatchEvent } from '../../model/records.ts';
@@ -117,10 +117,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   constructor(calls: RegistryCalls, filter: InstanceFilter, options: FollowOptions, environment?: Environment) {
     const { keepMs = outageKeepMs, signal, waitMs = Number.POSITIVE_INFINITY } = options;
     if (!(keepMs >= 0)) {
-      throw new RegistryError('invalid_parameter', 'keepMs must be a number of milliseconds, 0 or more.', {
-        field: 'keepMs',
-        value: keepMs,
-      });
+      throw invalidParameter('keepMs', 'keepMs must be a number of milliseconds, 0 or more.', keepMs);
     }
     this.#calls = calls;
     this.#rotation = new Rotation(calls.facilities.random);
@@ -431,16 +428,14 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       case 'synced':
         this.#contents.completeState(this.#keptTimes());
         this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
-        this.#level(event.revision);
-        return;
+        break;
       case 'progress':
         this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
-        this.#level(event.revision);
-        return;
+        break;
       default:
         this.#contents.change(event);
-        this.#level(event.revision);
     }
+    this.#level(event.revision);
   }
 
   /**

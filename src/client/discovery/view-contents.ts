@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -90,7 +90,7 @@ export class ViewContents {
     if (own === undefined) return leaderAmong(this.#held.get(name), asked);
     if (asked !== undefined && asked !== own) {
       const message = `This view has only the instances for ${own}. Call follow({ environment: "${asked}" }) for another view.`;
-      throw new RegistryError('invalid_parameter', message, { field: 'environment' });
+      throw invalidParameter('environment', message);
     }
     // An instance without an environment can lead production, even while the view hides that instance.
     if (own === electionOf(undefined)) return leaderAmong(this.#held.get(name), own);

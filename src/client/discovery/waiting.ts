@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
 import { checkFilters, rejectFilters } from '../../model/queries/query-parameters.ts';
 import type { Environment, InstanceRecord, Status } from '../../model/records.ts';
 import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
@@ -162,7 +162,8 @@ export async function waitForServices<Name extends string>(
       if (resolved) return resolved;
       signal?.throwIfAborted();
       const limit = isLive ? ending : response;
-      if (limit.timedOut) return fail(states, `${where} within ${timeoutMs} ms`, view.lastReason);
+      if (limit.timedOut)
+        throw new DependenciesNotReadyError(states, `${where} within ${timeoutMs} ms`, view.lastReason);
       await view.next(limit.signal);
     }
   } finally {
@@ -182,7 +183,9 @@ export async function resolveServices<Name extends string>(
   const states = await Promise.all(
     distinct(names).map(async (name) => stateOf(name, await instancesOf(finder.calls, name, lookup), finder.rotation)),
   );
-  return allUp<Name>(states) ?? fail(states, lookup.where);
+  const resolved = allUp<Name>(states);
+  if (resolved) return resolved;
+  throw new DependenciesNotReadyError(states, lookup.where);
 }
 
 /**
@@ -208,16 +211,13 @@ function lookupOf<Options extends PlaceOptions>(finder: Finder, given: Options) 
  */
 function distinct<Name extends string>(names: readonly Name[]): readonly Name[] {
   if (!Array.isArray(names)) {
-    throw new RegistryError('invalid_parameter', 'names must be a list of services, such as ["billing"].', {
-      field: 'names',
-      value: names,
-    });
+    throw invalidParameter('names', 'names must be a list of services, such as ["billing"].', names);
   }
   for (const [position, value] of names.entries()) {
     if (typeof value === 'string' && /^[a-z0-9-]{1,64}$/.test(value)) continue;
     const field = `names[${position}]`;
     const message = `${field} must be 1 to 64 lowercase letters, digits and hyphens, such as "my-service".${nameQuestion(value)}`;
-    throw new RegistryError('validation_error', message, { field, value });
+    throw invalidField(field, message, value);
   }
   return [...new Set(names)];
 }
@@ -235,8 +235,4 @@ function allUp<Name extends string>(states: readonly ServiceState[]): Resolved<N
     found.push([state.name, state.found]);
   }
   return Object.fromEntries(found) as Resolved<Name>;
-}
-
-function fail(states: readonly ServiceState[], suffix: string, reason?: string): never {
-  throw new DependenciesNotReadyError(states, suffix, reason);
 }

@@ -1,5 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { ClaimWait } from '../../model/locks/locks.ts';
 import { HealthyFirst } from '../../model/maintenance.ts';
 import { checkFilters, checkOnlyFilters, maxLimit } from '../../model/queries/query-parameters.ts';
@@ -192,11 +192,7 @@ export const grpcTransport: ClientTransport = {
     if (port >= 1 && port <= 65_535) return grpcMember(new Channel(address, ca));
     // The address could contain a password, which must not appear in an error message.
     const shown = /[@?#]/.test(address) ? '' : `, not "${address}"`;
-    throw new RegistryError(
-      'invalid_parameter',
-      `The gRPC address of a member must be like "localhost:8502"${shown}.`,
-      { field: 'members' },
-    );
+    throw invalidParameter('members', `The gRPC address of a member must be like "localhost:8502"${shown}.`);
   },
   addressOf: ({ grpc_address }) => grpc_address,
   isLocal: (address) => isLoopback(address.replace(/:\d+$/, '')),

@@ -4,7 +4,8 @@
  * the member for its schema (`member-schema.ts`). A field that is added to the protobuf files needs no change here.
  */
 import protobuf from 'protobufjs';
-import { RegistryError } from '../../model/errors.ts';
+import { memoize } from '../../base/memoize.ts';
+import { invalidField, type RegistryError } from '../../model/errors.ts';
 
 /**
  * The number of fields that each message of a request has in the oldest release that serves the request. Every member
@@ -104,22 +105,16 @@ export function laterFieldsIn(type: protobuf.Type, message: unknown, prefix = ''
 /** REST reports the same code and field for a field that the member does not know. */
 export function unknownFieldError({ path }: LaterField, address: string): RegistryError {
   const message = `${path} is not a known field at ${address}, which runs an older release. Upgrade the members, or omit the field.`;
-  return new RegistryError('validation_error', message, { field: path });
+  return invalidField(path, message);
 }
-
-const visitedFields = new Map<protobuf.Type, readonly protobuf.Field[]>();
 
 /** The fields that are later or contain a later field. Most requests have none, so heartbeats and lookups cost nothing here. */
-function fieldsToVisit(type: protobuf.Type): readonly protobuf.Field[] {
-  const known = visitedFields.get(type);
-  if (known) return known;
-  const fields = type.fieldsArray.filter((field) => {
+const fieldsToVisit = memoize(new Map(), (type: protobuf.Type): readonly protobuf.Field[] =>
+  type.fieldsArray.filter((field) => {
     const inner = messageTypeOf(field);
     return isLater(type, field) || (inner !== null && fieldsToVisit(inner).length > 0);
-  });
-  visitedFields.set(type, fields);
-  return fields;
-}
+  }),
+);
 
 function isLater({ name }: protobuf.Type, field: protobuf.Field): boolean {
   return field.id > (fieldsInEveryRelease[name] ?? 0) && !optionalFields.has(`${name}.${field.name}`);

@@ -1,6 +1,6 @@
 import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
 import type { RestartRun } from '../../model/drains/runs.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidField } from '../../model/errors.ts';
 import type { Expectation } from '../../model/expectation.ts';
 import type {
   InstanceRecord,
@@ -52,31 +52,33 @@ const ttlFields = ['heartbeat_interval', 'unhealthy_after', 'remove_after'];
  */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function checkRegistration(registration: unknown): RegistrationBody {
-  if (typeof registration !== 'object' || registration === null) throw wrong('', 'The registration must be an object.');
+  if (typeof registration !== 'object' || registration === null)
+    throw invalidField(undefined, 'The registration must be an object.');
   for (const [field, value] of Object.entries(registration)) {
     if (!Object.hasOwn(typeOf, field)) {
-      throw wrong(field, `${field} is not a known field; omit it, or put it under metadata.`);
+      throw invalidField(field, `${field} is not a known field; omit it, or put it under metadata.`);
     }
     checkType(field, value);
   }
   const { interfaces = {}, ttl = {}, checks = [] } = registration as Partial<RegistrationBody>;
   for (const [position, check] of checks.entries()) {
     if (kindOf(check) !== 'object') {
-      throw wrong(`checks.${position}`, `checks.${position} must be an object such as {"type": "tcp"}.`);
+      throw invalidField(`checks.${position}`, `checks.${position} must be an object such as {"type": "tcp"}.`);
     }
     for (const [key, value] of Object.entries(check)) {
       const [field, type] = [`checks.${position}.${key}`, typeInCheck.get(key)];
-      if (!type) throw wrong(field, `${field} is not a known field; omit it, or check its spelling.`);
+      if (!type) throw invalidField(field, `${field} is not a known field; omit it, or check its spelling.`);
       const isRight = type === 'integer' ? typeof value === 'number' && (value | 0) === value : kindOf(value) === type;
-      if (value !== undefined && !isRight) throw wrong(field, `${field} must be of the type ${type}.`);
+      if (value !== undefined && !isRight) throw invalidField(field, `${field} must be of the type ${type}.`);
     }
   }
   for (const [type, address] of Object.entries(interfaces)) {
-    if (typeof address !== 'string') throw wrong(`interfaces.${type}`, `interfaces.${type} must be a string.`);
+    if (typeof address !== 'string') throw invalidField(`interfaces.${type}`, `interfaces.${type} must be a string.`);
   }
   for (const [key, seconds] of Object.entries(ttl)) {
-    if (!ttlFields.includes(key)) throw wrong(`ttl.${key}`, `ttl.${key} is not known. Use ${ttlFields.join(', ')}.`);
-    if (typeof seconds !== 'number') throw wrong(`ttl.${key}`, `ttl.${key} must be a number of seconds.`);
+    if (!ttlFields.includes(key))
+      throw invalidField(`ttl.${key}`, `ttl.${key} is not known. Use ${ttlFields.join(', ')}.`);
+    if (typeof seconds !== 'number') throw invalidField(`ttl.${key}`, `ttl.${key} must be a number of seconds.`);
   }
   return registration as RegistrationBody;
 }
@@ -84,9 +86,10 @@ export function checkRegistration(registration: unknown): RegistrationBody {
 function checkType(field: string, value: unknown): void {
   const type = typeOf[field] ?? 'ignored';
   if (value === undefined || type === 'ignored') return;
-  if (hasLoneSurrogate(value)) throw wrong(field, `${field} must be valid Unicode, without unpaired surrogates.`);
+  if (hasLoneSurrogate(value))
+    throw invalidField(field, `${field} must be valid Unicode, without unpaired surrogates.`);
   if (kindOf(value) === type) return;
-  throw wrong(field, `${field} must be ${/^[ao]/.test(type) ? 'an' : 'a'} ${type}.`);
+  throw invalidField(field, `${field} must be ${/^[ao]/.test(type) ? 'an' : 'a'} ${type}.`);
 }
 
 function kindOf(value: unknown): string {
@@ -114,7 +117,7 @@ export function checkUpdate(update: unknown): UpdateRequest {
     const advice = Object.hasOwn(typeOfMaintenance, key)
       ? 'Change the maintenance of the instance instead.'
       : 'Register the instance again.';
-    if (!field) throw wrong(key, `${key} cannot be updated. ${advice}`);
+    if (!field) throw invalidField(key, `${key} cannot be updated. ${advice}`);
     if (field !== 'metadata' || value !== null) checkType(field, value);
   }
   return toUpdateRequest(update as InstanceUpdate);
@@ -149,7 +152,7 @@ const typeOfNodeMaintenance: FieldTypes<NodeMaintenanceUpdate> = {
 export function checkMaintenance(input: unknown): MaintenanceUpdate {
   const update = checkFields(typeOfMaintenance, input, 'Set draining, weight or both.');
   const { weight = 0 } = update;
-  if (weight >>> 0 !== weight) throw wrong('weight', 'weight must be a whole number from 1 to 65535.');
+  if (weight >>> 0 !== weight) throw invalidField('weight', 'weight must be a whole number from 1 to 65535.');
   return update;
 }
 
@@ -166,20 +169,16 @@ export function checkExpectation(input: unknown): Expectation {
     'Omit it.',
   );
   if (stated.count === (stated.count | 0)) return stated;
-  throw wrong('count', 'count must be a whole number of instances, or 0 to retire the service.');
+  throw invalidField('count', 'count must be a whole number of instances, or 0 to retire the service.');
 }
 
 function checkFields<Request>(types: FieldTypes<Request>, input: unknown, advice: string): Request {
   for (const [field, value] of Object.entries(input as object)) {
     const type = Object.hasOwn(types, field) && types[field as keyof Request];
-    if (!type) throw wrong(field, `${field} is not a known field. ${advice}`);
+    if (!type) throw invalidField(field, `${field} is not a known field. ${advice}`);
     if (value !== undefined && typeof value !== type)
-      throw wrong(field, `${field} must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
+      throw invalidField(field, `${field} must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
     if (field === 'run' && value) checkFields(typeOfRun, value, 'Omit it.');
   }
   return input as Request;
-}
-
-function wrong(field: string, message: string): RegistryError {
-  return new RegistryError('validation_error', message, { field: field || undefined });
 }

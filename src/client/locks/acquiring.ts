@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { ClaimRecord, LockKey } from '../../model/locks/locks.ts';
 import { atLeast } from '../calls/arguments.ts';
 import { closedError } from '../calls/call-errors.ts';
@@ -200,7 +200,7 @@ function checkOptions(options: LockOptions): void {
   const field = Object.keys(options).find((name) => name !== 'onWaiting' && !optionNames.includes(name));
   if (field !== undefined) {
     const message = `"${field}" is not an option of a lock. Use ${optionNames.join(', ')}.`;
-    throw new RegistryError('invalid_parameter', message, { field });
+    throw invalidParameter(field, message);
   }
   if (options.waitMs !== undefined) atLeast(0, 'waitMs', options.waitMs);
 }

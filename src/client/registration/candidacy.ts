@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../model/records.ts';
 import { isLost, isMismatch } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';
@@ -40,7 +40,7 @@ export function confirmingHandover<Body extends RegistrationBody>(body: Body, is
 export function checkLead({ candidate }: RegistrationBody, { lead }: KeepOptions): void {
   if (lead === undefined || (typeof lead === 'function' && candidate === true)) return;
   const message = 'The option "lead" must be a function, and needs "candidate: true" in the registration.';
-  throw new RegistryError('invalid_parameter', message, { field: 'lead' });
+  throw invalidParameter('lead', message);
 }
 
 /**

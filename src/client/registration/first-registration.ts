@@ -1,7 +1,7 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { RegistrationBody } from '../../model/records.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
-import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
+import { isUnknown, throwUnlessGone } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
@@ -28,10 +28,7 @@ export async function keepRegistered(
 ): Promise<KeptRegistration> {
   const { signal, keepTrying = false, intervalMs } = options;
   if (intervalMs !== undefined && !(intervalMs >= 1 && intervalMs <= maxIntervalMs)) {
-    throw new RegistryError('invalid_parameter', `intervalMs must be milliseconds from 1 to ${maxIntervalMs}.`, {
-      field: 'intervalMs',
-      value: intervalMs,
-    });
+    throw invalidParameter('intervalMs', `intervalMs must be milliseconds from 1 to ${maxIntervalMs}.`, intervalMs);
   }
   const { calls } = keeping;
   const body = confirmingHandover(withId(registration, calls.facilities));
@@ -70,8 +67,4 @@ export async function keepRegistered(
       ending.release();
     }
   }
-}
-
-function throwUnlessGone(error: unknown): void {
-  if (!isLost(error) && !isMismatch(error)) throw error;
 }

@@ -1,6 +1,5 @@
+import type { InstanceKey } from '../../model/service.ts';
 import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
-
-type Instance = Parameters<typeof reportFailure>[0];
 
 /** Counts the results of one instance's heartbeats, and reports failures and recoveries to the program's hooks. */
 export class HeartbeatTally {
@@ -8,10 +7,10 @@ export class HeartbeatTally {
   failures = 0;
   failuresInARow = 0;
   lastError: unknown = null;
-  readonly #instance: Instance;
+  readonly #instance: InstanceKey;
   readonly #options: KeepOptions;
 
-  constructor(instance: Instance, options: KeepOptions) {
+  constructor(instance: InstanceKey, options: KeepOptions) {
     this.#instance = instance;
     this.#options = options;
   }

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RegistrationResult } from '../../model/records.ts';
+import type { InstanceKey } from '../../model/service.ts';
 import { warn } from '../calls/warnings.ts';
 
 /** After this many failures in a row, the instance may soon be unhealthy. */
@@ -65,11 +66,6 @@ export interface KeepOptions {
   readonly onSuperseded?: Hook<[error: RegistryError]> | undefined;
 }
 
-interface InstanceName {
-  readonly name: string;
-  readonly id: string;
-}
-
 /**
  * Whether the registry rejects the heartbeats for a new reason. That needs an operator, so an earlier outage must not
  * hide it.
@@ -81,7 +77,7 @@ export function isNewRejection(error: unknown, errorBefore: unknown): boolean {
 
 /** The instance can disappear from the registry, so a program without a hook gets a warning. */
 export function reportFailure(
-  instance: InstanceName,
+  instance: InstanceKey,
   { onFailure }: KeepOptions,
   error: unknown,
   failuresInARow: number,
@@ -97,7 +93,7 @@ export function reportFailure(
 
 /** Reports the end of the failures, also as a warning if `reportFailure` has written one. */
 export function reportRecovery(
-  instance: InstanceName,
+  instance: InstanceKey,
   { onFailure, onRecovered }: KeepOptions,
   failuresBefore: number,
 ): void {
@@ -107,7 +103,7 @@ export function reportRecovery(
   warn(`${success} after ${failuresBefore} failures.`, 'ManifestHeartbeatWarning');
 }
 
-export function reportSuperseded(instance: InstanceName, { onSuperseded }: KeepOptions, error: RegistryError): void {
+export function reportSuperseded(instance: InstanceKey, { onSuperseded }: KeepOptions, error: RegistryError): void {
   if (onSuperseded) {
     callHook(instance, onSuperseded, error);
     return;
@@ -118,7 +114,7 @@ export function reportSuperseded(instance: InstanceName, { onSuperseded }: KeepO
 
 /** An error in a hook becomes a warning, so that the instance stays registered. */
 export function callHook<Arguments extends readonly unknown[]>(
-  instance: InstanceName,
+  instance: InstanceKey,
   hook: Hook<Arguments> | undefined,
   ...facts: Arguments
 ): void {
@@ -133,6 +129,6 @@ export function callHook<Arguments extends readonly unknown[]>(
   }
 }
 
-export function labelOf({ name, id }: InstanceName): string {
+export function labelOf({ name, id }: InstanceKey): string {
   return `the instance ${name}/${id}`;
 }

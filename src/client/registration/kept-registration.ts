@@ -23,8 +23,6 @@ import { callHook, type KeepOptions, labelOf, reportSuperseded } from './keep-op
 import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
 import { reportOf, type StopOptions, type StopReport } from './stopping.ts';
 
-export type { StopOptions, StopReport };
-
 /** The time limit of a heartbeat is its interval, but at least this time, and at most the client's own timeout. */
 const leastBeatMs = 1_000;
 
@@ -230,7 +228,7 @@ export class KeptRegistration implements AsyncDisposable {
   }
 
   /**
-   * Registers the instance anew for `ManifestClient.register`. The heartbeats continue with the new lease.
+   * Registers the instance again for `ManifestClient.register`. The heartbeats continue with the new lease.
    * @internal
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
@@ -398,7 +396,7 @@ export class KeptRegistration implements AsyncDisposable {
       if (!isLost(error) && !isMismatch(error)) throw error;
     }
     await this.#inTurn(async () => {
-      // The program may have registered it anew in the meantime.
+      // The program may have registered it again in the meantime.
       if (this.leaseId === leaseId) await this.#registerAgain();
     });
   }

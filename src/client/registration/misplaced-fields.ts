@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import { clientFields } from '../../model/stored/fields.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 
@@ -16,5 +16,5 @@ export function checkRegistrationOptions(options: object = {}): void {
   const field = misplacedFields.find((each) => Object.hasOwn(options, each));
   if (field === undefined) return;
   const message = `"${field}" is not an option. Put "${field === 'instance_id' ? 'id' : field}" in the registration.`;
-  throw new RegistryError('invalid_parameter', message, { field });
+  throw invalidParameter(field, message);
 }

@@ -2,7 +2,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { DeregistrationResult, RegistrationBody } from '../../model/records.ts';
 import type { CallOptions } from '../../model/service.ts';
 import { leastAttemptMs } from '../calls/attempts.ts';
-import { isLost, isMismatch, isWorthAnother } from '../calls/call-errors.ts';
+import { isWorthAnother, throwUnlessGone } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
@@ -56,9 +56,7 @@ export async function deregisterOwn(
   const target = reason === undefined ? { name, id } : { name, id, reason };
   const first = calls.deregister({ ...target, lease_id: leaseId }, options, maxMs);
   if (unconfirmed === null) return first;
-  await first.catch((error) => {
-    if (!isLost(error) && !isMismatch(error)) throw error;
-  });
+  await first.catch(throwUnlessGone);
   // The unconfirmed registration may have got a newer lease, or may still be on its way and list the instance later. Its
   // repetition returns that lease, and the idempotency key makes a late copy harmless. The old lease id keeps the
   // repetition from taking the instance from another process.

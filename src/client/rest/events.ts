@@ -1,5 +1,5 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
-import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
+import { isErrorCode, RegistryError } from '../../model/errors.ts';
 import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { partsOf } from './requests.ts';
@@ -60,8 +60,10 @@ function parseEvent({ event: type, id, data }: EventSourceMessage): StreamedEven
         revision: Number(id),
         group: parseFields(data, 'name', 'status', 'ids', 'revisions', 'last_heartbeats_ms'),
       };
-    case 'closed':
-      throw endOf(JSON.parse(data));
+    case 'closed': {
+      const { error, message, details } = JSON.parse(data);
+      throw new RegistryError(isErrorCode(error) ? error : 'service_unavailable', message, { details });
+    }
     default:
       return null;
   }
@@ -73,13 +75,4 @@ function parseFields(data: string, ...names: readonly string[]) {
   const missing = names.find((name) => (fields?.[name] ?? null) === null);
   if (missing === undefined) return fields;
   throw new Error(`event without ${missing}`);
-}
-
-function endOf({
-  error,
-  message,
-  details,
-}: { readonly error: string } & Pick<RegistryError, 'message' | 'details'>): RegistryError {
-  const code: ErrorCode = isErrorCode(error) ? error : 'service_unavailable';
-  return new RegistryError(code, message, { details });
 }

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { Expectation } from '../../model/expectation.ts';
 import type { HistoryQuery } from '../../model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
@@ -120,8 +120,7 @@ function restMember(given: string, ca: CaSource): RemoteMember {
       call(options, { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] }),
     deregister: (target, options) =>
       withOptional('reason', target as Deregistration, ({ name, id, lease_id, reason }) => {
-        const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
-        if (reason) query.set('reason', reason);
+        const query = definedIn({ lease_id, reason: reason || undefined });
         const path = pathOf(name, id);
         return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
       }),
@@ -275,11 +274,7 @@ export const restTransport: ClientTransport = {
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
     if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
-    throw new RegistryError(
-      'invalid_parameter',
-      `The address of a member must be like "http://localhost:8500", ${mistake}.`,
-      { field: 'members' },
-    );
+    throw invalidParameter('members', `The address of a member must be like "http://localhost:8500", ${mistake}.`);
   },
   addressOf: ({ rest_address }) => rest_address,
   isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
@@ -315,10 +310,7 @@ function segmentsOf(...parts: readonly string[]): string {
 /** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
 function encodeSegment(part: string, field: string, example: string): string {
   if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) return encodeURIComponent(part);
-  throw new RegistryError('validation_error', `${field} is required: it must be a string such as "${example}".`, {
-    field,
-    value: part,
-  });
+  throw invalidField(field, `${field} is required: it must be a string such as "${example}".`, part);
 }
 
 function queryOf(query: ListQuery & ClusterWatchQuery & HistoryQuery): URLSearchParams {

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../base/own-address.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 
@@ -67,5 +67,5 @@ function checkedHost(value: string): string {
   const host = value.replace(/^\[(.*)\]$/, '$1');
   if (/^[\w.-]+$/.test(host) || process.getBuiltinModule('node:net').isIPv6(host)) return host;
   const message = 'MANIFEST_ADDRESS must be a host name or an IP address without a port, such as 10.0.0.7.';
-  throw new RegistryError('invalid_parameter', message, { field: 'MANIFEST_ADDRESS' });
+  throw invalidParameter('MANIFEST_ADDRESS', message);
 }

@@ -1,5 +1,5 @@
 import { longName } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { Environment, RegistrationBody } from '../../model/records.ts';
 import { servedAs, servedAsKey } from '../../model/served-as.ts';
 import { atLeast, checkObject } from '../calls/arguments.ts';
@@ -144,20 +144,20 @@ async function untilFound(findHost: () => Promise<string>, signal: AbortSignal):
 }
 
 function checkArguments(service: ServiceDefinition, { graceMs, close }: ServeOptions): void {
-  const refuse = (field: string, message: string): never => {
-    throw new RegistryError('invalid_parameter', message, { field });
-  };
   checkObject('registration', service);
   const { server, port } = service;
-  if (!globalThis.process?.getBuiltinModule) refuse('server', 'serve needs Node.js. Use keepRegistered instead.');
-  if ((server === undefined) === (port === undefined)) refuse('server', 'Pass either "server" or "port" to serve.');
+  if (!globalThis.process?.getBuiltinModule)
+    throw invalidParameter('server', 'serve needs Node.js. Use keepRegistered instead.');
+  if ((server === undefined) === (port === undefined))
+    throw invalidParameter('server', 'Pass either "server" or "port" to serve.');
   if (server !== undefined && typeof serverOf(Object(server))?.address !== 'function')
-    refuse(
+    throw invalidParameter(
       'server',
       '"server" must be a server of Node.js or a Fastify application. With Express, pass the result of app.listen().',
     );
   if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535))
-    refuse('port', '"port" must be a number from 1 to 65535.');
-  if (close !== undefined && typeof close !== 'function') refuse('close', '"close" must be a function.');
+    throw invalidParameter('port', '"port" must be a number from 1 to 65535.');
+  if (close !== undefined && typeof close !== 'function')
+    throw invalidParameter('close', '"close" must be a function.');
   if (graceMs !== undefined) atLeast(1, 'graceMs', graceMs);
 }

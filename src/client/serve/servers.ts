@@ -1,7 +1,7 @@
 /** Waits until a server accepts connections. */
 
 import type { Server } from 'node:http';
-import { RegistryError } from '../../model/errors.ts';
+import { invalidParameter } from '../../model/errors.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
 
@@ -34,7 +34,7 @@ export async function boundAddress(
   const address = server.address();
   if (address && typeof address === 'object') return address;
   const message = 'Other machines cannot reach a Unix socket. Let the server listen on a TCP port.';
-  throw new RegistryError('invalid_parameter', message, { field: 'server' });
+  throw invalidParameter('server', message);
 }
 
 export async function waitForPort(host: string, port: number, signal: AbortSignal): Promise<void> {

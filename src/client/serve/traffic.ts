@@ -4,6 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { memoize } from '../../base/memoize.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { refuse, takeMark } from './refusal.ts';
 import type { NodeServer } from './servers.ts';
@@ -19,14 +20,8 @@ interface Exchange {
   readonly response: ServerResponse | undefined;
 }
 
-const ofServers = new WeakMap<NodeServer, Traffic>();
-
 /** Several services can share a server, and so its traffic. */
-export function trafficOf(server: NodeServer): Traffic {
-  const traffic = ofServers.get(server) ?? new Traffic(server as Server);
-  ofServers.set(server, traffic);
-  return traffic;
-}
+export const trafficOf = memoize(new WeakMap<NodeServer, Traffic>(), (server) => new Traffic(server as Server));
 
 export class Traffic {
   /** When the latest request arrived, or the latest connection if the server does not speak HTTP. */

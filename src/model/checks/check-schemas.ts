@@ -1,9 +1,10 @@
 import { z } from 'zod';
 import { endpointOf, endpointsOf, endpointText } from '../endpoints.ts';
-import { RegistryError } from '../errors.ts';
+import { invalidField, type RegistryError } from '../errors.ts';
 import { maxTtlSeconds } from '../lease-times.ts';
 import { hostedCheckKinds, maxHostedChecks } from '../nodes/hosted.ts';
 import type { Ttl } from '../records.ts';
+import { flag, objectError, wholeFrom } from '../validation/common-schemas.ts';
 import { checkKinds, type TargetSpec } from './check-kinds.ts';
 import { type Check, type CheckBody, checkStatuses, checkTypes, maxChecks, maxThreshold } from './checks.ts';
 
@@ -11,13 +12,11 @@ const defaultIntervalSeconds = 10;
 const defaultTimeoutSeconds = 5;
 
 const text = z.string({ error: 'must be a string' });
-const flag = z.boolean({ error: 'must be true or false' });
 const seconds = z
   .number({ error: 'must be a number of seconds' })
   .positive('must be more than 0 seconds')
   .max(maxTtlSeconds, `must be at most ${maxTtlSeconds} seconds`);
-const thresholdRange = `must be a whole number from 1 to ${maxThreshold}`;
-const threshold = z.int({ error: thresholdRange }).min(1, thresholdRange).max(maxThreshold, thresholdRange);
+const threshold = wholeFrom(1, maxThreshold);
 const httpToken = /^[\w!#$%&'*+.^`|~-]+$/;
 
 export const checkFields = {
@@ -66,7 +65,7 @@ const readOnly = z.unknown().meta({ readOnly: true, description: 'Ignored.' });
 const checkBody = z
   .strictObject(
     { ...checkFields, ...secretFields, status: readOnly, output: readOnly, since: readOnly },
-    { error: ({ code }) => (code === 'unrecognized_keys' ? undefined : 'must be an object such as {"type": "tcp"}') },
+    objectError('must be an object such as {"type": "tcp"}'),
   )
   .partial()
   .extend({ type: checkFields.type });
@@ -131,9 +130,7 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
   const checks: Check[] = [];
   for (const [position, body] of bodies.entries()) {
     const wrong = (field: string, problem: string) =>
-      new RegistryError('validation_error', `checks.${position}.${field} ${problem}.`, {
-        field: `checks.${position}.${field}`,
-      });
+      invalidField(`checks.${position}.${field}`, `checks.${position}.${field} ${problem}.`);
     const { type } = body;
     const earlier = checks.filter((each) => each.type === type).length;
     if (earlier > 0 && type === 'ttl')

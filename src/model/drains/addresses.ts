@@ -11,16 +11,13 @@ import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
+type Located = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+
 /** Returns `host:port` of an instance's main interface. */
-export function addressOf({
-  interfaces,
-  metadata,
-}: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
+export function addressOf({ interfaces, metadata }: Located): string | undefined {
   const [main] = endpointsOf(interfaces, metadata, 1);
   return main && endpointText(main);
 }
-
-type Located = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
 
 function locationOf({ metadata }: Located, address: string | undefined): string {
   const environment = metadata.environment ?? assumedEnvironment;

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { nodeNames } from '../nodes/nodes.ts';
+import { flag, objectError } from '../validation/common-schemas.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { drainGuardFields, reason } from '../validation/registration-schemas.ts';
 import { checkRun, parseWith } from '../validation/validation.ts';
@@ -10,14 +11,11 @@ export const nodeMaintenanceBody = z.strictObject(
     node: z
       .string({ error: 'must be the name of a node, such as "db-1"' })
       .regex(nodeNames.pattern, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"'),
-    draining: z.boolean({ error: 'must be true or false' }).describe('Whether the instances of the node drain.'),
+    draining: flag.describe('Whether the instances of the node drain.'),
     reason: reason.optional().describe('Why the node is drained. The history shows the reason.'),
     ...drainGuardFields,
   },
-  {
-    error: ({ code }) =>
-      code === 'unrecognized_keys' ? undefined : 'must be a JSON object such as {"draining": true}',
-  },
+  objectError('must be a JSON object such as {"draining": true}'),
 );
 
 /** @throws RegistryError `validation_error` with the field */

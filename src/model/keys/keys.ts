@@ -35,23 +35,13 @@ export interface KeyEntry {
   readonly session?: string;
 }
 
+type KeyContent = Pick<KeyEntry, 'key' | 'value' | 'flags'>;
+
 /** One step of a transaction. A single write is a transaction with one step. The verbs have Consul's names. */
 export type KeyOperation =
-  | { readonly verb: 'set'; readonly key: string; readonly value: Uint8Array; readonly flags: string }
-  | {
-      readonly verb: 'cas';
-      readonly key: string;
-      readonly value: Uint8Array;
-      readonly flags: string;
-      readonly index: number;
-    }
-  | {
-      readonly verb: 'lock' | 'unlock';
-      readonly key: string;
-      readonly value: Uint8Array;
-      readonly flags: string;
-      readonly session: string;
-    }
+  | ({ readonly verb: 'set' } & KeyContent)
+  | ({ readonly verb: 'cas'; readonly index: number } & KeyContent)
+  | ({ readonly verb: 'lock' | 'unlock'; readonly session: string } & KeyContent)
   | { readonly verb: 'check-session'; readonly key: string; readonly session: string }
   | { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
   | {

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { environments } from '../environment-names.ts';
 import { maxLimit } from '../queries/query-parameters.ts';
 import { maxWaitMs, querySchemas } from '../queries/query-schemas.ts';
+import { flag, wholeFrom } from '../validation/common-schemas.ts';
 import { serviceName } from '../validation/registration-schemas.ts';
 import { parseWith } from '../validation/validation.ts';
 import {
@@ -47,10 +48,7 @@ export const claimBody = z.strictObject(
     ttl: ttl
       .optional()
       .describe(`How many seconds the claim lasts without a renewal. The default is ${claimTtl.default}.`),
-    queue: z
-      .boolean('must be true or false')
-      .optional()
-      .describe('If false, the claim is refused unless the lock is free. The default is true.'),
+    queue: flag.optional().describe('If false, the claim is refused unless the lock is free. The default is true.'),
   },
   notAnObject,
 );
@@ -84,8 +82,6 @@ export const locksCursor = z
   .string(cursorProblem)
   .regex(new RegExp(`^([a-z0-9-]{1,64}\\.(${environments.join('|')})?)?$`), cursorProblem);
 
-const limitProblem = `must be a whole number from 1 to ${maxLimit}`;
-
 const claimKey = z.strictObject({ name: serviceName, claim_id: claimId }, notAnObject);
 const claimRequest = claimKey.extend(claimBody.shape);
 const revocation = z.strictObject({ name: serviceName, ...revocationBody.shape }, notAnObject);
@@ -96,7 +92,7 @@ const claimWait = claimKey.extend({
 const locksQuery = z.strictObject({
   name: serviceName.optional(),
   environment,
-  limit: z.int(limitProblem).min(1, limitProblem).max(maxLimit, limitProblem).optional(),
+  limit: wholeFrom(1, maxLimit).optional(),
   cursor: locksCursor.optional(),
 });
 

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
 import { checkFields } from '../checks/check-schemas.ts';
-import { RegistryError } from '../errors.ts';
+import { invalidField } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
 import { agentCheckId, maxNodeMetaBytes, nodeNames } from './nodes.ts';
@@ -89,15 +89,15 @@ export function parseHostedInstance(body: unknown): HostedInstance {
   // The length is checked first, because the schema would collect the mistakes of all entries.
   if (Array.isArray(checks) && checks.length > maxHostedChecks) {
     const message = `A service and its node can have at most ${maxHostedChecks} checks together. Remove or combine some.`;
-    throw new RegistryError('validation_error', message, { field: 'checks' });
+    throw invalidField('checks', message);
   }
   if (Array.isArray(refused) && refused.length > maxRefusedServices) {
     const message = `refused can have at most ${maxRefusedServices} entries.`;
-    throw new RegistryError('validation_error', message, { field: 'refused' });
+    throw invalidField('refused', message);
   }
   const { data, error } = hostedInstance.safeParse(body);
   if (!error) return data;
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.').slice(0, 200) || undefined;
-  throw new RegistryError('validation_error', `${field ?? 'The body'} ${message}.`, { field });
+  throw invalidField(field, `${field ?? 'The body'} ${message}.`);
 }

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { objectOf } from '../../base/sparse-objects.ts';
 import type { WhyQuery } from '../causes/explanation.ts';
 import { longName } from '../environment-names.ts';
-import { RegistryError } from '../errors.ts';
+import { invalidParameter } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
 import type { CapabilityQuery, CatalogQuery, Consistency, InstanceFilter, ListQuery, LongPoll } from '../service.ts';
@@ -74,7 +74,7 @@ export function parseListQuery(
 ): ListQuery & { readonly limit: number; readonly offset: number } {
   const filter = parseInstanceFilter(raw, [...serviceFilters, 'limit', 'offset', 'cursor', ...alsoAllowed]);
   if (raw.cursor !== undefined && raw.offset !== undefined) {
-    throw invalid('offset', 'offset and cursor cannot be combined. Use one of them.');
+    throw invalidParameter('offset', 'offset and cursor cannot be combined. Use one of them.');
   }
   return {
     ...filter,
@@ -186,7 +186,7 @@ export function parseLongPoll(raw: Raw): LongPoll | undefined {
   const after = single(raw, 'index');
   if (after !== undefined) return { after, waitMs: single(raw, 'wait') ?? defaultWaitMs };
   if (raw.wait === undefined) return undefined;
-  throw invalid('index', 'wait requires index: the revision of the previous response.');
+  throw invalidParameter('index', 'wait requires index: the revision of the previous response.');
 }
 
 /** Reads are linearizable by default. @throws RegistryError `invalid_parameter` for an unknown value */
@@ -206,18 +206,18 @@ function parseMetadata(raw: Raw): Readonly<Record<string, string>> | undefined {
     const key = isDirect ? name : name.slice(metadataPrefix.length);
     // The length is checked first, because the other error messages contain the key.
     if (key.length > maxKeyCharacters) {
-      throw invalid('metadata', `The keys of metadata must have at most ${maxKeyCharacters} characters.`);
+      throw invalidParameter('metadata', `The keys of metadata must have at most ${maxKeyCharacters} characters.`);
     }
     const given = optional(raw, name, querySchemas['metadata.KEY']);
     const value = key === 'environment' ? longName(given) : given;
     const before = conditions.get(key);
     if (key === '' || value === undefined || (before !== undefined && before !== value)) {
-      throw invalid(name, `${name} must name a metadata key and one value for it.`);
+      throw invalidParameter(name, `${name} must name a metadata key and one value for it.`);
     }
     conditions.set(key, value);
   }
   if (conditions.size > maxMetadataConditions) {
-    throw invalid('metadata', `metadata has ${conditions.size} keys. Use at most ${maxMetadataConditions}.`);
+    throw invalidParameter('metadata', `metadata has ${conditions.size} keys. Use at most ${maxMetadataConditions}.`);
   }
   return conditions.size === 0 ? undefined : objectOf([...conditions].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -230,7 +230,7 @@ function repeated<Name extends 'tag' | 'service' | 'type'>(
 ): Value<Name> | undefined {
   if (raw[name] === undefined) return undefined;
   const values = [raw[name]].flat();
-  if (values.length > most) throw invalid(name, `${name} has ${values.length} values. Use at most ${most}.`);
+  if (values.length > most) throw invalidParameter(name, `${name} has ${values.length} values. Use at most ${most}.`);
   // Tags are validated as one list, so that the error names the position of the invalid tag.
   const parsed =
     name === 'tag'
@@ -253,14 +253,10 @@ export function single<Name extends keyof typeof querySchemas>(raw: Raw, name: N
 export function optional<T>(raw: Raw, name: string, schema: z.ZodType<T>): T | undefined {
   let value = raw[name];
   if (value === undefined) return undefined;
-  if (Array.isArray(value)) throw invalid(name, `${name} must not be repeated.`, shortened(value));
+  if (Array.isArray(value)) throw invalidParameter(name, `${name} must not be repeated.`, shortened(value));
   if (schema.type === 'number' && /^\d{1,16}$/.test(String(value))) value = Number(value);
   if (schema.type === 'boolean' && (value === 'true' || value === 'false')) value = value === 'true';
   return parseWith(schema, value, 'invalid_parameter', name);
-}
-
-function invalid(field: string, message: string, value?: unknown): RegistryError {
-  return new RegistryError('invalid_parameter', message, value === undefined ? { field } : { field, value });
 }
 
 function refuseUnknown(raw: Raw, known: readonly string[]): void {
@@ -268,6 +264,6 @@ function refuseUnknown(raw: Raw, known: readonly string[]): void {
     if (known.includes(name) && name !== 'metadata.KEY') continue;
     if (name.startsWith(metadataPrefix) && known.includes('metadata.KEY')) continue;
     const field = String(shortened(name));
-    throw invalid(field, `Unknown parameter ${field}. Use ${known.join(', ')}.`);
+    throw invalidParameter(field, `Unknown parameter ${field}. Use ${known.join(', ')}.`);
   }
 }

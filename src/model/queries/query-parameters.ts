@@ -1,4 +1,4 @@
-import { RegistryError } from '../errors.ts';
+import { invalidParameter, RegistryError } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { ChangeType } from '../records.ts';
 import type { ClusterWatchQuery, InstanceFilter, ListQuery } from '../service.ts';
@@ -168,7 +168,7 @@ export function checkFilters(query: Query): void {
     if (parameterOf.has(field)) {
       const expected = value === undefined ? null : expectedInstead(field as keyof Query, value);
       if (expected === null) continue;
-      throw new RegistryError('invalid_parameter', `"${field}" must be ${expected}.`, { field, value });
+      throw invalidParameter(field, `"${field}" must be ${expected}.`, value);
     }
     // The key "0" means that the caller passed a string instead of a filter object.
     if (field === '0') {
@@ -179,7 +179,7 @@ export function checkFilters(query: Query): void {
     const filters = new Set(Object.values(filterParameters).map((each) => each.field));
     const other = meant ? `Use "${meant}".` : `Filters are ${[...filters].join(', ')}.`;
     const hint = metadataParameters.includes(field) ? `Use { metadata: { ${field}: … } }.` : other;
-    throw new RegistryError('invalid_parameter', `"${field}" is not a filter. ${hint}`, { field });
+    throw invalidParameter(field, `"${field}" is not a filter. ${hint}`);
   }
 }
 
@@ -196,7 +196,7 @@ export function rejectFilters(options: object): void {
   const field = Object.keys(options).find((key) => parameterOf.has(key) || Object.hasOwn(filterParameters, key));
   if (field === undefined) return;
   const message = `This call has no filters. To filter by "${field}", use getInstances, list or follow.`;
-  throw new RegistryError('invalid_parameter', message, { field });
+  throw invalidParameter(field, message);
 }
 
 /**
@@ -210,7 +210,7 @@ export function checkOnlyFilters(filter: object, ...own: readonly (keyof Query)[
     const parameter = parameterOf.get(field);
     if (value === undefined || parameter === undefined || Object.hasOwn(filterParameters, parameter)) continue;
     if (own.some((name) => name === field)) continue;
-    throw new RegistryError('invalid_parameter', `This call has no parameter "${field}".`, { field });
+    throw invalidParameter(field, `This call has no parameter "${field}".`);
   }
 }
 

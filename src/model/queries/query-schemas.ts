@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { z } from 'zod';
+import { wholeFrom } from '../validation/common-schemas.ts';
 import { environmentName, instanceId, serviceName } from '../validation/registration-schemas.ts';
 import { parseCursor } from './cursor.ts';
 import { parseVersionRange } from './filters.ts';
@@ -133,9 +134,4 @@ function hasLostPlus(text: string): boolean {
   if (text.length > 100 || !/^[\^~=v]?\d+\.\d+\.\d+(-[\w.-]+)? \w[\w.-]*$/.test(text)) return false;
   const range = parseVersionRange(text);
   return range === null || semver.minVersion(range) === null;
-}
-
-function wholeFrom(least: number, most: number): z.ZodInt {
-  const problem = `must be a whole number from ${least} to ${most}`;
-  return z.int(problem).min(least, problem).max(most, problem);
 }

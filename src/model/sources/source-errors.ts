@@ -1,9 +1,9 @@
 /** The messages for what the state machine refuses because of a source. */
 
 import { outsideEnvironments } from '../access/environments.ts';
-import { RegistryError } from '../errors.ts';
+import { invalidField, RegistryError } from '../errors.ts';
 import type { InstanceKey } from '../service.ts';
-import type { RefusedItem, SourceRefusal } from './source-commands.ts';
+import type { Excess, RefusedItem, SourceRefusal } from './source-commands.ts';
 import { maxSources } from './sources.ts';
 
 /**
@@ -30,10 +30,9 @@ export function ownDatacenter(name: string, exists: boolean): RegistryError {
   const leftover = exists
     ? ` To remove the copies that have this name, run "chora-manifest sources delete ${name}".`
     : '';
-  return new RegistryError(
-    'validation_error',
+  return invalidField(
+    'name',
     `A remote source cannot have the name '${name}', because that is the datacenter of this cluster. Give each region its own --datacenter, or choose another name for the source.${leftover}`,
-    { field: 'name' },
   );
 }
 
@@ -83,8 +82,6 @@ export function sourceError(name: string, refusal: SourceRefusal, environments: 
   }
 }
 
-const optionOf = { instances: 'max-instances', bytes: 'max-state-bytes' } as const;
-
 /** @param environments the environments to which the caller is limited */
 export function refusedItemError(item: RefusedItem, environments: readonly string[] = []): RegistryError {
   switch (item.cause) {
@@ -101,25 +98,18 @@ export function refusedItemError(item: RefusedItem, environments: readonly strin
           );
     case 'outside':
       return outsideEnvironments(item, item.crossing, environments);
-    case 'registry-full':
-      return new RegistryError(
-        'rate_limit_exceeded',
-        `The registry is full. Remove instances that are not needed, or raise ${optionOf[item.unit]} on all members.`,
-      );
-    case 'copies-full':
-      return new RegistryError(
-        'rate_limit_exceeded',
-        `The copies from all other regions together may take at most half of ${optionOf[item.unit]}. Copy fewer services, or raise ${optionOf[item.unit]} on all members.`,
-      );
-    case 'reserved-for-local':
-      return new RegistryError(
-        'rate_limit_exceeded',
-        `The last quarter of ${optionOf[item.unit]} is reserved for local instances, and a copy cannot use it. Copy fewer services, or raise ${optionOf[item.unit]} on all members.`,
-      );
-    case 'source-full':
-      return new RegistryError(
-        'rate_limit_exceeded',
-        `One source may take at most half of ${optionOf[item.unit]}. Copy fewer instances, or raise ${optionOf[item.unit]} on all members.`,
-      );
+    default:
+      return new RegistryError('rate_limit_exceeded', excessText(item));
   }
+}
+
+function excessText({ cause, unit }: Excess): string {
+  const option = unit === 'instances' ? 'max-instances' : 'max-state-bytes';
+  const texts = {
+    'registry-full': `The registry is full. Remove instances that are not needed, or raise ${option} on all members.`,
+    'copies-full': `The copies from all other regions together may take at most half of ${option}. Copy fewer services, or raise ${option} on all members.`,
+    'reserved-for-local': `The last quarter of ${option} is reserved for local instances, and a copy cannot use it. Copy fewer services, or raise ${option} on all members.`,
+    'source-full': `One source may take at most half of ${option}. Copy fewer instances, or raise ${option} on all members.`,
+  };
+  return texts[cause];
 }

@@ -1,6 +1,6 @@
 /** Converts the instances that a holder sends into the registrations that the log stores, and validates those. */
 
-import { RegistryError } from '../errors.ts';
+import { invalidField, RegistryError } from '../errors.ts';
 import { defaultWeight, healthOrder, maxWeight, shownOf } from '../maintenance.ts';
 import { membersService } from '../members-service.ts';
 import type { Registration, SourceReport, Ttl } from '../records.ts';
@@ -115,5 +115,5 @@ function storedReport(report: SourceReport): SourceReport | undefined {
 }
 
 function invalid(field: string, problem: string): RegistryError {
-  return new RegistryError('validation_error', `${field} ${problem}.`, { field });
+  return invalidField(field, `${field} ${problem}.`);
 }

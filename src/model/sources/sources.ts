@@ -162,7 +162,7 @@ export interface SourceService {
   /**
    * @param change a `SourceChange`
    * @throws RegistryError `lease_mismatch` if the lease has ended. The holder must then open the source again, and
-   *   compare all instances anew
+   *   compare all instances again
    */
   change(change: unknown, options?: ServedOptions): Promise<SourceChangeResult>;
   /**

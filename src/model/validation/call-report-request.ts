@@ -1,12 +1,10 @@
 import { z } from 'zod';
 import { type CallReport, callFailures, maxReportedInstances } from '../causes/call-reports.ts';
 import { RegistryError } from '../errors.ts';
+import { count } from './common-schemas.ts';
 import { checkJson } from './json-values.ts';
 import { environmentName, instanceId, serviceName } from './registration-schemas.ts';
 import { parseWith } from './validation.ts';
-
-const countProblem = 'must be a whole number that is not negative';
-const count = z.int(countProblem).min(0, countProblem);
 
 const instanceCalls = z
   .strictObject(
@@ -41,17 +39,13 @@ export const callReportBody = z.strictObject(
   'must be an object with caller and instances',
 );
 
-/** @throws RegistryError `payload_too_large` */
-function checkReportLength(instances: number): void {
-  if (instances <= maxReportedInstances) return;
-  const message = `A report can name at most ${maxReportedInstances} instances. Omit those without failures first.`;
-  throw new RegistryError('payload_too_large', message, { field: 'instances' });
-}
-
 /** @throws RegistryError `validation_error` with the field, or `payload_too_large` */
 export function parseCallReport(input: unknown): CallReport {
   const { instances } = Object(input);
-  if (Array.isArray(instances)) checkReportLength(instances.length);
+  if (Array.isArray(instances) && instances.length > maxReportedInstances) {
+    const message = `A report can name at most ${maxReportedInstances} instances. Omit those without failures first.`;
+    throw new RegistryError('payload_too_large', message, { field: 'instances' });
+  }
   checkJson(input);
   return parseWith(callReportBody, input, 'validation_error');
 }

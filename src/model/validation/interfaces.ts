@@ -59,10 +59,7 @@ function parse(address: string, schemes: ReadonlySet<string>): URL | null {
   // This pattern finds the scheme and the host at the same places as the URL parser does in an http URL.
   const [, scheme = '', host = ''] = /^([a-z\d]+:)[/\\]*(?:[^/\\?#]*@)?([^/\\?#]*)/.exec(address.toLowerCase()) ?? [];
   if (!schemes.has(scheme) || /\s/.test(address)) return null;
-  return httpSchemes.has(scheme) && host.length > maxHostCharacters ? null : parseOrNull(address);
-}
-
-function parseOrNull(address: string): URL | null {
+  if (httpSchemes.has(scheme) && host.length > maxHostCharacters) return null;
   try {
     return new URL(address);
   } catch {

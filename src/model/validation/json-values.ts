@@ -1,4 +1,4 @@
-import { RegistryError } from '../errors.ts';
+import { invalidField } from '../errors.ts';
 
 /** Nesting is limited, because deeper metadata could overflow the stack of a recursive parser or encoder. */
 const maxDepth = 32;
@@ -13,9 +13,7 @@ export function checkJson(input: unknown): void {
 /** @param path where `value` is in the input. All calls share this array, so valid input allocates no path strings. */
 function checkNested(value: unknown, path: Path): void {
   if (path.length > maxDepth) {
-    throw new RegistryError('validation_error', `metadata is nested too deeply. The limit is ${maxDepth} levels.`, {
-      field: 'metadata',
-    });
+    throw invalidField('metadata', `metadata is nested too deeply. The limit is ${maxDepth} levels.`);
   }
   checkValue(path, value);
   if (typeof value !== 'object' || value === null) return;
@@ -34,10 +32,11 @@ function checkValue(path: Path, value: unknown): void {
   const problem = typeof value === 'number' ? problemOfNumber(path, value) : problemOfText(value);
   if (problem === null) return;
   const field = path.join('.');
-  throw new RegistryError('validation_error', `${field || 'The body'} ${problem}.`, {
-    field: field || undefined,
-    value: typeof value === 'number' ? String(value) : shortened(value),
-  });
+  throw invalidField(
+    field,
+    `${field || 'The body'} ${problem}.`,
+    typeof value === 'number' ? String(value) : shortened(value),
+  );
 }
 
 function problemOfText(value: unknown): string | null {
@@ -59,13 +58,11 @@ function problemOfNumber(path: Path, value: number): string | null {
 function checkKey(path: Path, key: string): void {
   if (key === '__proto__') {
     // This key can change the prototype of an object, here and in any JavaScript client that reads the record.
-    throw new RegistryError('validation_error', 'The key "__proto__" is not allowed.', { field: '__proto__' });
+    throw invalidField('__proto__', 'The key "__proto__" is not allowed.');
   }
   if (loneSurrogate.test(key)) {
     const field = path.join('.');
-    throw new RegistryError('validation_error', `${field || 'The body'} has a key that is not valid Unicode.`, {
-      field: field || undefined,
-    });
+    throw invalidField(field, `${field || 'The body'} has a key that is not valid Unicode.`);
   }
 }
 

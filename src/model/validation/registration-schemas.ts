@@ -9,6 +9,7 @@ import type { ErrorCode } from '../errors.ts';
 import { maxWeight } from '../maintenance.ts';
 import type { InstanceUpdate, RegistrationBody } from '../records.ts';
 import { fixedFields, readOnlyRecordFields } from '../stored/fields.ts';
+import { flag, objectError } from './common-schemas.ts';
 import { checkInterface } from './interfaces.ts';
 
 /** Fields that only responses contain. Requests may include them, so that a client can send back a record unchanged. */
@@ -115,11 +116,7 @@ const ttl = z
       unhealthy_after: seconds.optional().describe('Time without a heartbeat until the instance is unhealthy.'),
       remove_after: seconds.optional().describe('Time without a heartbeat until the instance is removed.'),
     },
-    {
-      error: objectError(
-        'must be an object such as {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}',
-      ),
-    },
+    objectError('must be an object such as {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}'),
   )
   .describe("Lease times in seconds, within the operator's limits. Default: those of the cluster.");
 
@@ -147,16 +144,11 @@ export const registrationBody = z.strictObject(
     metadata: metadata.optional(),
     ttl: ttl.optional(),
     checks: checkBodies.optional(),
-    permanent: z
-      .boolean({ error: 'must be true or false' })
-      .optional()
-      .describe('true: the instance needs no heartbeats, and stays until it is deregistered.'),
-    candidate: z
-      .boolean({ error: 'must be true or false' })
+    permanent: flag.optional().describe('true: the instance needs no heartbeats, and stays until it is deregistered.'),
+    candidate: flag
       .optional()
       .describe('true: the instance takes part in the election of the leader of its service and environment.'),
-    confirms_handover: z
-      .boolean({ error: 'must be true or false' })
+    confirms_handover: flag
       .optional()
       .describe(
         'true: if this candidate loses its place as the leader, the next one is elected only after it has resigned with stopped: true, or after unhealthy_after. It must send heartbeats.',
@@ -168,7 +160,7 @@ export const registrationBody = z.strictObject(
       ),
     ...Object.fromEntries(readOnlyFields.map((field) => [field, readOnly])),
   } satisfies Record<keyof RegistrationBody, z.ZodType>,
-  { error: objectError('must be a JSON object') },
+  objectError('must be a JSON object'),
 ) as unknown as z.ZodType<RegistrationBody>;
 
 export const targetBody = z.strictObject(
@@ -177,7 +169,7 @@ export const targetBody = z.strictObject(
     id: instanceId,
     lease_id: leaseId.optional().describe('Optional. The request fails if the instance has a newer lease.'),
   },
-  { error: objectError('must be a JSON object') },
+  objectError('must be a JSON object'),
 );
 
 export const reason = z
@@ -187,7 +179,7 @@ export const reason = z
 
 export const deregistrationBody = z.strictObject(
   { ...targetBody.shape, reason: reason.optional() },
-  { error: objectError('must be a JSON object') },
+  objectError('must be a JSON object'),
 );
 
 export const leaderTokenProblem = 'must be the leader_token from the response to a heartbeat';
@@ -206,14 +198,13 @@ export const resignationBody = z.strictObject(
       .describe(
         'Replaces leader_token after a deregistration, and needs stopped: true. It has no effect while the instance still has this lease.',
       ),
-    stopped: z
-      .boolean({ error: 'must be true or false' })
+    stopped: flag
       .optional()
       .describe(
         'true: the leader has stopped its work, so the next one may begin. Only the process that led should send it.',
       ),
   },
-  { error: objectError('must be a JSON object such as {"leader_token": 7}') },
+  objectError('must be a JSON object such as {"leader_token": 7}'),
 );
 
 export const updateBody = z.strictObject(
@@ -232,7 +223,7 @@ export const updateBody = z.strictObject(
       .nullish()
       .describe('Keys to add or change. null removes a key. null in place of the object removes all keys.'),
   } satisfies Record<keyof InstanceUpdate, z.ZodType>,
-  { error: objectError('must be a JSON object') },
+  objectError('must be a JSON object'),
 );
 
 const runSeconds = z
@@ -256,7 +247,7 @@ const restartRun = z.strictObject(
     due_in: runSeconds.describe('Seconds until the restart is overdue. A run begins with 600 by default.'),
     hold: runSeconds.describe('Seconds for which the instances of a node must at least stay up after its boot.'),
   },
-  { error: objectError('must be a JSON object such as {"id": "f3a9c1"}') },
+  objectError('must be a JSON object such as {"id": "f3a9c1"}'),
 );
 
 export const drainGuardFields = {
@@ -268,12 +259,8 @@ export const drainGuardFields = {
     .describe(
       'Refuses the drain unless so many other instances are up. A greater metadata.min_up applies in any case.',
     ),
-  force: z
-    .boolean({ error: 'must be true or false' })
-    .optional()
-    .describe('Drains even if too few instances remain. The history records that.'),
-  restart: z
-    .boolean({ error: 'must be true or false' })
+  force: flag.optional().describe('Drains even if too few instances remain. The history records that.'),
+  restart: flag
     .optional()
     .describe(
       'Begins or ends only the drain of a restart. For an instance, it outlasts a deregistration. For a node, it also ends when the instances have stayed up after the next boot.',
@@ -289,10 +276,7 @@ export const maintenanceBody = z.strictObject(
   {
     name: serviceName,
     id: instanceId,
-    draining: z
-      .boolean({ error: 'must be true or false' })
-      .optional()
-      .describe('Whether clients should use another instance while one is up.'),
+    draining: flag.optional().describe('Whether clients should use another instance while one is up.'),
     weight: z
       .int({ error: 'must be a whole number' })
       .min(1, 'must be at least 1. To send no requests to the instance, drain it')
@@ -302,13 +286,8 @@ export const maintenanceBody = z.strictObject(
     reason: reason.optional().describe('Why the settings change. The history shows the reason.'),
     ...drainGuardFields,
   },
-  { error: objectError('must be a JSON object such as {"draining": true}') },
+  objectError('must be a JSON object such as {"draining": true}'),
 );
-
-/** Uses `text` as the error message for a value that is not an object. `parseWith` words the error for unknown keys. */
-function objectError(text: string) {
-  return (issue: { readonly code: string }) => (issue.code === 'unrecognized_keys' ? undefined : text);
-}
 
 export function isName(value: unknown): value is string {
   return typeof value === 'string' && value.length <= maxNameCharacters && namePattern.test(value);

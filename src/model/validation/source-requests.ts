@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { nativeName } from '../consul/native-names.ts';
-import { RegistryError } from '../errors.ts';
+import { invalidField, RegistryError } from '../errors.ts';
 import { claimId } from '../locks/lock-requests.ts';
 import type { RegistrationBody } from '../records.ts';
 import { datacenterKeywords, defaultDistance, maxDistance } from '../regions/datacenters.ts';
@@ -20,6 +20,7 @@ import {
   type SourceTimes,
   type ValidChange,
 } from '../sources/sources.ts';
+import { count, flag, wholeFrom } from './common-schemas.ts';
 import { checkJson } from './json-values.ts';
 import { instanceId, maintenanceBody, maxIdCharacters, registrationBody, serviceName } from './registration-schemas.ts';
 import { parseWith } from './validation.ts';
@@ -36,7 +37,6 @@ export const maxChangeRequestBytes = 2 * maxChangeBytes;
 export type ItemRefusal = SourceChangeResult['refused'][number];
 
 const notAnObject = { error: 'must be a JSON object' };
-const flag = z.boolean('must be true or false').optional();
 
 function shortName(example: string): z.ZodString {
   return z
@@ -62,8 +62,6 @@ function time(field: keyof SourceTimes, description: string): z.ZodOptional<z.Zo
   return seconds.optional().describe(`${description} The default is ${defaultSourceTimes[field]}.`);
 }
 
-const distanceProblem = `must be a whole number from 1 to ${maxDistance}`;
-
 /** The fields of an opening that a REST request has in its body. */
 export const openingBody = z.strictObject(
   {
@@ -78,13 +76,12 @@ export const openingBody = z.strictObject(
     takeover_after: time('takeover_after', 'Seconds without a change after which a standby can take over.'),
     unknown_after: time('unknown_after', 'Age in seconds at which the instances that are up become unknown.'),
     remove_after: time('remove_after', 'Age in seconds at which the source and its instances are removed.'),
-    remote: flag.describe(
-      'true: the source holds the copy of another region, and its name is the name of that region. This cannot change while the source has instances.',
-    ),
-    distance: z
-      .int(distanceProblem)
-      .min(1, distanceProblem)
-      .max(maxDistance, distanceProblem)
+    remote: flag
+      .optional()
+      .describe(
+        'true: the source holds the copy of another region, and its name is the name of that region. This cannot change while the source has instances.',
+      ),
+    distance: wholeFrom(1, maxDistance)
       .optional()
       .describe(`Only for a remote source. nearest prefers the lowest distance. The default is ${defaultDistance}.`),
   },
@@ -92,11 +89,6 @@ export const openingBody = z.strictObject(
 );
 
 const consulText = z.string('must be a string');
-const portProblem = 'must be a whole number from 0 to 65535';
-const consulWeight = (min: number): z.ZodInt => {
-  const problem = `must be a whole number from ${min} to 65535`;
-  return z.int(problem).min(min, problem).max(65_535, problem);
-};
 
 /** Consul's reads take these fields from other parts of a put, so `others` must not replace them. */
 const ownConsulFields = ['ID', 'Service', 'Name', 'Tags', 'Address', 'Port', 'Meta', 'Weights'];
@@ -113,10 +105,10 @@ const consulService = z.strictObject(
     id: consulText.min(1, 'must not be empty'),
     name: consulText.min(1, 'must not be empty'),
     address: consulText,
-    port: z.int(portProblem).min(0, portProblem).max(65_535, portProblem),
+    port: wholeFrom(0, 65_535),
     tags: z.array(consulText, 'must be an array of strings'),
     meta: z.record(z.string(), consulText, 'must be an object whose values are strings'),
-    weights: z.strictObject({ passing: consulWeight(1), warning: consulWeight(0) }, notAnObject),
+    weights: z.strictObject({ passing: wholeFrom(1, 65_535), warning: wholeFrom(0, 65_535) }, notAnObject),
     others: otherConsulFields.default({}),
   },
   notAnObject,
@@ -137,12 +129,10 @@ export const sourceInstance = z.strictObject(
       .describe('The default is up.'),
     draining: maintenanceBody.shape.draining,
     weight: maintenanceBody.shape.weight,
-    maintenance: z
-      .boolean('must be true or false')
+    maintenance: flag
       .optional()
       .describe("true: the instance is in Consul's maintenance mode. It then drains, whatever draining says."),
-    warning: z
-      .boolean('must be true or false')
+    warning: flag
       .optional()
       .describe('true: a check of the instance has a warning. This has an effect only while the instance is up.'),
     consul: consulService.optional().describe("What Consul's API and DNS show of an instance that comes from Consul."),
@@ -153,9 +143,6 @@ export const sourceInstance = z.strictObject(
 export const sourceRemoval = z.strictObject({ name: serviceName, id: instanceId }, notAnObject);
 
 const leaseProblem = 'must be the lease_id from the response that opened the source';
-
-const countProblem = 'must be a whole number that is not negative';
-const count = z.int(countProblem).min(0, countProblem);
 
 const omissions = z.strictObject(
   {
@@ -195,8 +182,10 @@ export function changeBodyWith<Put, Removal>(put: z.ZodType<Put>, removal: z.Zod
         .describe(
           'What the source lacks of its origin. It counts only with in_sync, where its absence means that nothing is lacking.',
         ),
-      in_sync: flag.describe('true: the source equals its origin after this change. This resets its age.'),
-      close: flag.describe('true: the holder gives the source up after this change, so that a standby can take over.'),
+      in_sync: flag.optional().describe('true: the source equals its origin after this change. This resets its age.'),
+      close: flag
+        .optional()
+        .describe('true: the holder gives the source up after this change, so that a standby can take over.'),
     },
     notAnObject,
   );
@@ -227,11 +216,11 @@ export function parseOpenSource(input: unknown): OpenSourceRequest & SourceTimes
 function checkRemote({ name, remote, distance }: Pick<OpenSourceRequest, 'name' | 'remote' | 'distance'>): void {
   if (!remote && distance !== undefined) {
     const message = 'distance applies only to the copy of another region. Omit it, or set remote to true.';
-    throw new RegistryError('validation_error', message, { field: 'distance' });
+    throw invalidField('distance', message);
   }
   if (remote && datacenterKeywords.includes(name)) {
     const message = `A remote source cannot have the name '${name}', because that word has its own meaning in the filter datacenter. Choose another name for the source.`;
-    throw new RegistryError('validation_error', message, { field: 'name' });
+    throw invalidField('name', message);
   }
 }
 
@@ -242,7 +231,7 @@ function wrongOrder(
   earlier: keyof SourceTimes,
 ): RegistryError {
   const message = `${field} (${times[field]} s) must be ${relation} ${earlier} (${times[earlier]} s). Change one of the two.`;
-  return new RegistryError('validation_error', message, { field });
+  return invalidField(field, message);
 }
 
 /** @throws RegistryError `validation_error` with the field */
@@ -288,7 +277,7 @@ export function parseSourceChange(input: unknown): ParsedChange {
 export function checkItemCount(items: number): void {
   if (items <= maxItemsPerChange) return;
   const message = `The change has more than ${maxItemsPerChange} puts and removals, including doubts. Send several smaller changes.`;
-  throw new RegistryError('validation_error', message, { field: 'put' });
+  throw invalidField('put', message);
 }
 
 /** Converts each item. An item for which `convert` throws a `RegistryError` is left out, and is added to `refused`. */
@@ -335,9 +324,9 @@ function parsePut(input: unknown, source: string): SourceInstance {
   // The rights of a token apply to `name`, so the name that Consul's API shows must not be that of another service.
   if (put.consul && nativeName(put.consul.name) !== put.name) {
     const message = `name must be "${nativeName(put.consul.name)}", which follows from consul.name.`;
-    throw new RegistryError('validation_error', message, { field: 'name' });
+    throw invalidField('name', message);
   }
   if (put.id.startsWith(`${source}-`)) return put;
   const message = `id must begin with the name of the source and a hyphen, such as "${source}-${put.id}".`;
-  throw new RegistryError('validation_error', message, { field: 'id' });
+  throw invalidField('id', message);
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { RegistryError } from '../errors.ts';
+import { invalidField } from '../errors.ts';
 import { nodeNames } from '../nodes/nodes.ts';
 import {
   identityKinds,
@@ -88,17 +88,15 @@ export const tokenRequest = z.strictObject({
 export function parseTokenRequest(body: unknown): TokenRequest {
   const { name, valid_seconds, ...rights } = parseRequest(tokenRequest, body);
   if (rights.admin && rights.environments) {
-    throw new RegistryError(
-      'validation_error',
+    throw invalidField(
+      'environments',
       'An admin token cannot be limited to environments, because it could create a token without the limit. Use write with "*" instead of admin.',
-      { field: 'environments' },
     );
   }
   if (rights.node && (rights.admin || rights.backup || rights.sources?.length)) {
-    throw new RegistryError(
-      'validation_error',
+    throw invalidField(
+      'node',
       'The token of a node cannot have the rights admin, backup or sources, because they reach beyond its node. Create another token for them.',
-      { field: 'node' },
     );
   }
   const [environments, read_keys, write_keys, sources] = [
@@ -147,5 +145,5 @@ export function parseRequest<T>(schema: z.ZodType<T>, body: unknown, what = 'The
   if (!error) return data;
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.') || undefined;
-  throw new RegistryError('validation_error', `${field ?? what} is not valid. ${message}.`, { field });
+  throw invalidField(field, `${field ?? what} is not valid. ${message}.`);
 }

@@ -5,7 +5,7 @@ import { completeChecks, hostedChecks, storedParts } from '../checks/check-schem
 import { isProbed } from '../checks/checks.ts';
 import { isLaterStep } from '../drains/runs.ts';
 import { environments, longName } from '../environment-names.ts';
-import { type ErrorCode, RegistryError } from '../errors.ts';
+import { type ErrorCode, invalidField, RegistryError } from '../errors.ts';
 import { completeTtl, maxTtlSeconds, type TtlPolicy } from '../lease-times.ts';
 import type {
   Deregistration,
@@ -69,9 +69,7 @@ export function parseMaintenance(input: unknown): MaintenanceUpdate {
   const update = parseWith(maintenanceBody, input, 'validation_error');
   checkRun(update);
   if (update.draining !== undefined || update.weight !== undefined) return withoutEmptyReason(update);
-  throw new RegistryError('validation_error', 'Set draining, weight or both, such as {"draining": true}.', {
-    field: 'draining',
-  });
+  throw invalidField('draining', 'Set draining, weight or both, such as {"draining": true}.');
 }
 
 /** @throws RegistryError `validation_error` with the field */
@@ -88,11 +86,11 @@ export function parseResignation(input: unknown): Resignation {
   const { leader_token, lease_id, stopped } = resignation;
   if (lease_id === undefined && leader_token === undefined) {
     const message = `leader_token is required: it ${leaderTokenProblem}.`;
-    throw new RegistryError('validation_error', message, { field: 'leader_token' });
+    throw invalidField('leader_token', message);
   }
   if (lease_id !== undefined && (leader_token !== undefined || !stopped)) {
     const message = 'lease_id needs stopped: true, and replaces leader_token. Send only one of the two.';
-    throw new RegistryError('validation_error', message, { field: 'lease_id', value: lease_id });
+    throw invalidField('lease_id', message, lease_id);
   }
   return resignation;
 }
@@ -140,7 +138,7 @@ export function parseUpdate(input: unknown): InstanceUpdate {
   // A body with a `revision` is a record that the client read and sent back, so these fields are ignored in it.
   for (const [field, advice] of 'revision' in update ? [] : changedElsewhere) {
     if (!(field in update)) continue;
-    throw new RegistryError('validation_error', `${field} cannot be updated. ${advice}`, { field });
+    throw invalidField(field, `${field} cannot be updated. ${advice}`);
   }
   // The fields are taken from the input, because the schema's copies are not sparse objects (see `sparse-objects.ts`).
   return picked(input as InstanceUpdate, ['name', 'id', 'lease_id', ...updatableFields]);
@@ -206,9 +204,7 @@ export function plainRegistrationOf(
 function checkCandidacy({ candidate, confirms_handover, permanent, checks }: Registration): void {
   if (!confirms_handover) return;
   const invalid = (problem: string): RegistryError =>
-    new RegistryError('validation_error', `confirms_handover ${problem}, or omit confirms_handover.`, {
-      field: 'confirms_handover',
-    });
+    invalidField('confirms_handover', `confirms_handover ${problem}, or omit confirms_handover.`);
   if (!candidate) throw invalid('applies only to a candidate. Set candidate to true');
   if (permanent) throw invalid('needs heartbeats, which a permanent instance does not send. Omit permanent');
   if (checks?.every(isProbed)) throw invalid('needs heartbeats. Add a check of the type ttl to the other checks');
@@ -239,7 +235,7 @@ export function checkRegistrationValues(registration: Registration): void {
   const environment = registration.metadata?.environment;
   if (longName(environment) !== environment) {
     const field = 'metadata.environment';
-    throw new RegistryError('validation_error', `${field} must be stored with its long name.`, { field });
+    throw invalidField(field, `${field} must be stored with its long name.`);
   }
   if (isPlain(registration)) readRegistrationBody(registration);
   else {
@@ -255,7 +251,7 @@ export function checkRegistrationValues(registration: Registration): void {
     !(0 < heartbeat_interval && heartbeat_interval < unhealthy_after && unhealthy_after < remove_after) ||
     remove_after > maxTtlSeconds
   ) {
-    throw new RegistryError('validation_error', 'ttl must have three ascending lease times.', { field: 'ttl' });
+    throw invalidField('ttl', 'ttl must have three ascending lease times.');
   }
 }
 
@@ -265,14 +261,12 @@ function checkStoredParts(registration: Registration): void {
   const isComplete = JSON.stringify(checks) === JSON.stringify(completeChecks(checks, interfaces, ttl));
   const isWhole = compat === undefined || (permanent && compat.consul.checks.length === checks.length);
   if (isComplete && isWhole && checks.some(isProbed) === (origin !== undefined)) return;
-  throw new RegistryError('validation_error', 'The checks of the registration are incomplete.', { field: 'checks' });
+  throw invalidField('checks', 'The checks of the registration are incomplete.');
 }
 
 function checkCount(field: string, { length }: readonly string[] = []): void {
   if (length <= maxIndexedValues) return;
-  throw new RegistryError('validation_error', `${field} has ${length} values. Use at most ${maxIndexedValues}.`, {
-    field,
-  });
+  throw invalidField(field, `${field} has ${length} values. Use at most ${maxIndexedValues}.`);
 }
 
 /**
@@ -472,7 +466,7 @@ function withoutRepeats(given: Metadata): Metadata {
 /** @throws RegistryError `validation_error` if a run does not fit the other fields of its request */
 export function checkRun({ run, restart, draining, weight }: Omit<MaintenanceUpdate, 'name' | 'id'>): void {
   if (!run) return;
-  const wrong = (message: string): RegistryError => new RegistryError('validation_error', message, { field: 'run' });
+  const wrong = (message: string): RegistryError => invalidField('run', message);
   if (!restart) throw wrong('A run belongs to a restart. Add "restart": true, or omit run.');
   if (weight !== undefined) throw wrong('A run cannot change the weight. Set the weight in another request.');
   if (run.step === 'cancel' && draining) throw wrong('The step "cancel" ends the drain. Set "draining": false.');

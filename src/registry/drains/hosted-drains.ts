@@ -5,6 +5,7 @@ import { holdMsOf } from '../../model/drains/proof.ts';
 import { defaultDueMs } from '../../model/drains/runs.ts';
 import type { Instance } from '../../model/machine.ts';
 import { holdersOf, storedMaintenance } from '../../model/maintenance.ts';
+import { claimOf } from '../../model/nodes/name-claims.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
@@ -25,10 +26,6 @@ export function isOfOtherBoot(listed: Instance, registration: Registration): boo
 function isOtherClaim(earlier: string | undefined, registration: Registration): boolean {
   const claim = claimOf(registration);
   return earlier !== undefined && claim !== undefined && earlier !== claim;
-}
-
-function claimOf({ compat }: Registration): string | undefined {
-  return compat?.consul.hosted?.claim;
 }
 
 /**
