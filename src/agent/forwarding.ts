@@ -1,23 +1,17 @@
 import { join } from 'node:path';
-import type { Facilities } from '../client/calls/facilities.ts';
-import type { CaSource } from '../client/calls/member.ts';
-import type { AgentLog } from './agent-log.ts';
+import type { Endpoint } from '../model/endpoints.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
 import { Failover } from './forward/failover.ts';
 import { Forwarder } from './forward/forwarder.ts';
 import { FoundMembersFile, foundMembersPath } from './forward/found-members.ts';
-import { MemberPool } from './forward/member-pool.ts';
+import { MemberPool, type PoolOptions } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
-import type { Recursor } from './forward/recursors.ts';
 import type { MemberLink } from './member-link.ts';
 import { AnswerMemory } from './memory/answer-memory.ts';
 import { MemoryKeeper } from './memory/memory-keeper.ts';
 import { memoryStoreAt } from './memory/memory-store.ts';
 
-export interface ForwardingOptions {
-  /** The URLs of members, each without a slash at its end. */
-  readonly urls: readonly string[];
-  readonly ca?: CaSource;
+export interface ForwardingOptions extends Pick<PoolOptions, 'urls' | 'ca' | 'facilities' | 'log'> {
   readonly nodeName: string;
   readonly dataDirectory: string;
   /** Returns the token for the requests of programs that send none. */
@@ -26,9 +20,7 @@ export interface ForwardingOptions {
   readonly agentToken: () => string | undefined;
   readonly dnsSettings: DnsResolverOptions['settings'];
   readonly limits?: DnsResolverOptions['limits'];
-  readonly facilities: Facilities;
   readonly wallMs: () => number;
-  readonly log: AgentLog;
 }
 
 /** Everything in the agent that talks to the members. */
@@ -39,7 +31,7 @@ export interface Forwarding {
   /** This forwarder has no token to lend. */
   readonly containerHttp: Pick<Forwarder, 'forwardLookup'>;
   /** Returns a resolver that asks these recursors if the settings name none. */
-  dnsWith(recursors: () => readonly Recursor[]): DnsResolver;
+  dnsWith(recursors: () => readonly Endpoint[]): DnsResolver;
   /** Reads the discovered members and the remembered answers. */
   start(): Promise<void>;
   /** Ends all requests to members, and saves the remembered answers. */

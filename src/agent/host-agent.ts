@@ -3,10 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { openFilesLimit } from '../api/admission/connection-limit.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
-import type { CaSource } from '../client/calls/member.ts';
 import { textHeaders } from '../consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
-import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { ContainerListeners } from './container-listeners.ts';
 import { warnOfOtherDatacenter } from './datacenter-warning.ts';
@@ -16,7 +14,7 @@ import { HttpFront } from './forward/http-front.ts';
 import { agentLimits, limitsWithin } from './forward/limits.ts';
 import type { Reply } from './forward/member-connection.ts';
 import { withParameter } from './forward/request-kinds.ts';
-import { createForwarding, type Forwarding } from './forwarding.ts';
+import { createForwarding, type Forwarding, type ForwardingOptions } from './forwarding.ts';
 import { listenersOf, listenOnAll } from './listening.ts';
 import { serveMetrics } from './metrics.ts';
 import { ownAddressFinder } from './own-address.ts';
@@ -25,22 +23,17 @@ import { unusableDirectory } from './start-check.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
 import { type RunningWatches, startWatches } from './watches.ts';
 
-export interface HostAgentOptions {
-  /** The URLs of members, each without a slash at its end. */
-  readonly urls: readonly string[];
-  readonly ca?: CaSource;
+export interface HostAgentOptions extends Pick<ForwardingOptions, 'urls' | 'ca' | 'dataDirectory' | 'log'> {
   /** Returns the token from the agent's options, which has priority over the tokens in the files. */
   readonly token?: (() => string | undefined) | undefined;
   readonly config: AgentConfig;
   /** Reads the files again, for a reload. */
   readonly readConfig: () => Promise<AgentConfig>;
-  readonly dataDirectory: string;
   /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[];
   readonly containers?: HostServicesOptions['containers'];
   /** The address at which containers look up services. */
   readonly containerAddress?: string | undefined;
-  readonly log: AgentLog;
   readonly facilities?: Facilities;
 }
 

@@ -1,10 +1,10 @@
 import { isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../base/loopback.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { endpointText } from '../model/endpoints.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
+import { hasAddress } from './config/machine.ts';
 import { StartError } from './start-error.ts';
 
 export const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host === '::';
@@ -92,7 +92,5 @@ function leadsTo(url: string, addresses: readonly string[], ownPort: number | nu
   const host = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
   if (addresses.includes(host)) return true;
   if (!addresses.some(isEveryInterface)) return false;
-  return (
-    isLoopback(host) || Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === host))
-  );
+  return isLoopback(host) || hasAddress(host);
 }

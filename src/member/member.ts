@@ -16,6 +16,7 @@ import { guardMetrics, logGuardedErrors } from './context/guarded-errors.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { memberInstance } from './context/members-service.ts';
 import type { MemberSettings } from './context/settings.ts';
+import { unavailable } from './log/call-errors.ts';
 import type { Quotas } from './log/quotas.ts';
 import { raftConfig } from './log/raft-config.ts';
 import { hasUsableState, isUpToDate } from './log/replicated-log.ts';
@@ -252,9 +253,7 @@ export class Member {
     if (!this.#context.failure) await this.#handOver();
     this.#stopped = true;
     this.#cancelTick?.();
-    const leaving = new RegistryError('service_unavailable', 'This member is stopping. Ask another member.', {
-      retryAfterSeconds: 1,
-    });
+    const leaving = unavailable('This member is stopping. Ask another member.');
     this.#parts.closeReaders(leaving);
     this.#facilities.probes?.close();
     await this.#parts.replica.close(leaving);
@@ -478,9 +477,7 @@ export class Member {
     const failure = error instanceof Error ? error : new Error(String(error));
     this.#context.failure = failure;
     this.#cancelTick?.();
-    const gone = new RegistryError('service_unavailable', `This member failed: ${failure.message}`, {
-      retryAfterSeconds: 1,
-    });
+    const gone = unavailable(`This member failed: ${failure.message}`);
     this.#parts.closeReaders(gone);
     void this.#parts.replica.close(gone);
     const announce = (reason: Error) => {

@@ -121,13 +121,13 @@ export class Parts implements StateMachine {
     this.checks = new CheckKeeper(context, this.replica, this.localCluster, (update) =>
       this.local.update(update, { isMember: true }),
     );
-    const { replica: log, watches, checks } = this;
-    const { slowGateways } = this;
-    this.local = new LocalRegistry(context, { slowGateways, log, founding, pauses, levels, watches, quotas, checks });
-    this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
-    this.locks = new LocalLocks(context, { log, founding, pauses, levels, quotas });
-    this.sessions = new LocalSessions(context, { log, founding, pauses, levels, quotas });
-    this.sources = new LocalSources(context, { log, founding, pauses, levels, quotas });
+    const { replica: log, watches, checks, slowGateways } = this;
+    const forWrites = { log, founding, pauses, levels, quotas };
+    this.local = new LocalRegistry(context, { ...forWrites, slowGateways, watches, checks });
+    this.keys = new LocalKeys(context, forWrites);
+    this.locks = new LocalLocks(context, forWrites);
+    this.sessions = new LocalSessions(context, forWrites);
+    this.sources = new LocalSources(context, forWrites);
     this.waiters = [this.keys.waiters, this.locks.waiters, this.sessions.waiters];
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { isLocalBridge, stableAddress } from '../../base/own-address.ts';
+import { isEveryInterface } from '../listening.ts';
 import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import { evaluateTemplates, TemplateError } from './address-templates.ts';
 import type { AgentConfig, ConfigLocation, Remark } from './agent-config.ts';
@@ -9,8 +10,6 @@ import type { ReadSetting } from './setting-table.ts';
 import type { Settings } from './settings.ts';
 
 /** Turns the settings with addresses into IP addresses. Each function throws `ConfigError`. */
-
-const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::';
 
 /** Returns the address at which other machines reach this one. */
 export function advertisedAddress(settings: Settings, machine: Machine): string {
@@ -34,7 +33,7 @@ function configuredAddress(settings: Settings, machine: Machine): string | undef
   for (const name of ['advertise_addr', 'bind_addr'] as const) {
     const [address, second] = ipAddresses(settings, name, machine);
     if (second) throw settings.error(name, `${name} has several addresses. Keep only one.`);
-    if (address && !isWildcard(address)) return address;
+    if (address && !isEveryInterface(address)) return address;
     if (address && name === 'advertise_addr') {
       throw settings.error(
         name,

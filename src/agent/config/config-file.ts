@@ -1,3 +1,4 @@
+import { lowerBound } from '../../base/sorted-keys.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { parseJsonText } from '../../base/text/json-text.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -28,7 +29,8 @@ export function parseConfigFile(file: string, text: string): ConfigFile {
   // The text also decides, because Consul reads JSON from a file whose name ends with .hcl too.
   const hcl = file.endsWith('.json') || /^\s*\{/.test(text) ? null : inFile(file, () => parseHcl(text));
   const { root, blocks, keys, repeated = [] }: Parsed = hcl ?? inFile(file, () => parseJson(text));
-  const lineAt = linesOf(text);
+  const lineEnds = Array.from(text.matchAll(/\n/g), ({ index }) => index);
+  const lineAt = (position: number): number => lowerBound(lineEnds, position) + 1;
   const placeOf = (object: Written, key?: string): ConfigLocation => {
     const own = keys.get(object) ?? new Map<string, number>();
     const ofKey =
@@ -110,17 +112,3 @@ function parseJson(text: string): Parsed {
 }
 
 export const tooLarge = `a file can have at most ${hclLimits.characters.toLocaleString('en-US')} characters; split the file`;
-
-/** Returns a function that finds the line of an offset, by binary search. */
-function linesOf(text: string): (position: number) => number {
-  const ends = Array.from(text.matchAll(/\n/g), ({ index }) => index);
-  return (position) => {
-    let [low, high] = [0, ends.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((ends[middle] ?? 0) < position) low = middle + 1;
-      else high = middle;
-    }
-    return low + 1;
-  };
-}

@@ -1,8 +1,8 @@
 /** Finds out whether the program in a container listens behind its published port. */
 
-import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../../base/loopback.ts';
 import { type PortTest, testPort } from '../../probes/open-port.ts';
+import { hasAddress } from '../config/machine.ts';
 import type { PublishedPort } from './addresses.ts';
 
 export interface PortAccess {
@@ -16,7 +16,7 @@ export const systemPorts: PortAccess = {
   isLocal(address: string): boolean {
     if (isLoopback(address)) return true;
     try {
-      return Object.values(networkInterfaces()).some((all) => all?.some((each) => each.address === address));
+      return hasAddress(address);
     } catch {
       // A sandbox can forbid the list of interfaces.
       return false;

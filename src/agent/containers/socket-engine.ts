@@ -2,6 +2,7 @@ import { type ClientRequest, get, type IncomingMessage } from 'node:http';
 import { resolve } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
 import { endpointOf } from '../../model/endpoints.ts';
+import { readJson } from '../json.ts';
 import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from './engine.ts';
 import { keptVariables } from './registrator.ts';
 
@@ -46,7 +47,7 @@ export class SocketEngine implements Engine {
 
   list(signal: AbortSignal): Promise<readonly ListedContainer[]> {
     return this.#read('/containers/json?all=1', signal, async (response) => {
-      const listed = await readJson(response);
+      const listed = await readBody(response);
       if (!Array.isArray(listed) || !listed.every(hasId)) throw notAnEngine();
       return listed.map(
         ({ Id, Names, Labels, State, Status }: ListedContainer) =>
@@ -61,7 +62,7 @@ export class SocketEngine implements Engine {
         response.destroy();
         return null;
       }
-      const container = (await readJson(response)) as InspectedContainer;
+      const container = (await readBody(response)) as InspectedContainer;
       if (!hasId(container) || typeof container.Name !== 'string' || !container.State) throw notAnEngine();
       return neededPartsOf(container, this.#options.readsVariables ?? false);
     });
@@ -138,7 +139,7 @@ function requireSuccess({ statusCode = 0 }: IncomingMessage): void {
   throw new Error(`It responded with status ${statusCode}. ${fix}`);
 }
 
-async function readJson(response: IncomingMessage): Promise<unknown> {
+async function readBody(response: IncomingMessage): Promise<unknown> {
   requireSuccess(response);
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -151,12 +152,9 @@ async function readJson(response: IncomingMessage): Promise<unknown> {
 }
 
 function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The parser's message quotes the text, which can have secrets.
-    throw notAnEngine();
-  }
+  const value = readJson(text);
+  if (value === undefined) throw notAnEngine();
+  return value;
 }
 
 function notAnEngine(): Error {

@@ -1,30 +1,27 @@
 import { dnsQueryPath, onlyPassingHeader } from '../../api/access/agent-protocol.ts';
+import { parseName } from '../../api/dns/names.ts';
 import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../api/dns/packets.ts';
 import { reversedAddress } from '../../api/dns/reverse.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import type { Facilities } from '../../client/calls/facilities.ts';
+import type { Endpoint } from '../../model/endpoints.ts';
 import type { AgentLog } from '../agent-log.ts';
-import type { AgentConfig } from '../config/agent-config.ts';
-import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
+import type { AgentConfig, DnsConfig } from '../config/agent-config.ts';
+import { parseObject } from '../json.ts';
+import { memoryLimits } from '../memory/answer-memory.ts';
 import { namesLeader, questionOf } from '../memory/questions.ts';
 import { withAliasResolved } from './dns-aliases.ts';
 import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from './dns-messages.ts';
-import { ttlOfName } from './dns-ttl.ts';
-import { type Failover, OutageError } from './failover.ts';
+import { OutageError } from './failover.ts';
+import type { ForwarderOptions } from './forwarder.ts';
 import { type AgentLimits, agentLimits } from './limits.ts';
-import { bearer, parseObject, type Reply } from './member-connection.ts';
-import { type MemberPool, probeTickMs } from './member-pool.ts';
-import { type Recursor, recurse } from './recursors.ts';
+import { bearer, type Reply } from './member-connection.ts';
+import { probeTickMs } from './member-pool.ts';
+import { recurse } from './recursors.ts';
 
-export interface DnsResolverOptions {
-  readonly pool: MemberPool;
-  readonly failover: Failover;
-  readonly memory: AnswerMemory;
-  readonly facilities: Facilities;
+export interface DnsResolverOptions extends Omit<ForwarderOptions, 'nodeName'> {
   readonly log: AgentLog;
-  readonly defaultToken: () => string | undefined;
   /** Returns the current settings, which a reload can change. */
   readonly settings: () => Pick<AgentConfig, 'domain' | 'altDomain' | 'dnsConfig' | 'recursors'>;
   readonly limits?: AgentLimits | undefined;
@@ -119,7 +116,7 @@ export class DnsResolver {
     return fitted(resolved, query);
   }
 
-  async #askRecursors(recursors: readonly Recursor[], packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
+  async #askRecursors(recursors: readonly Endpoint[], packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
     if (recursors.length === 0) return 'REFUSED';
     if (this.#recursions >= (this.#options.limits ?? agentLimits).recursions) return 'SERVFAIL';
     this.#recursions++;
@@ -192,4 +189,19 @@ export class DnsResolver {
     const line = this.#warnings.take();
     if (line) this.#options.log.warn({ reason, ...line }, 'cannot answer a DNS query');
   }
+}
+
+/**
+ * Returns for how many seconds a client may cache the records of a name.
+ * @param labels the name without its zone
+ */
+function ttlOfName(labels: readonly string[], { nodeTtl, serviceTtls }: DnsConfig): number {
+  const name = parseName(labels, '');
+  if (name.kind === 'node' || name.kind === 'address') return nodeTtl;
+  // A cache would send clients to a former leader.
+  if (name.kind !== 'service' || namesLeader(name.conditions ?? '')) return 0;
+  let ttl = serviceTtls.get(name.service);
+  for (let length = name.service.length; ttl === undefined && length >= 0; length--)
+    ttl = serviceTtls.get(`${name.service.slice(0, length)}*`);
+  return ttl ?? 0;
 }

@@ -1,13 +1,15 @@
 import { outageHeader } from '../../api/access/agent-protocol.ts';
 import { backoffMs, jittered } from '../../base/backoff.ts';
+import { memoize } from '../../base/memoize.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { parseObject } from '../json.ts';
 import { NoMemberError } from '../member-link.ts';
 import { ClientPartitions } from './client-partitions.ts';
 import { RequestLane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
-import { type MemberConnection, NoResponseError, type Outgoing, parseObject, type Reply } from './member-connection.ts';
+import { type MemberConnection, NoResponseError, type Outgoing, type Reply } from './member-connection.ts';
 import type { MemberPool, MemberReadiness, PoolMember } from './member-pool.ts';
 
 /** How one request is sent. */
@@ -59,7 +61,7 @@ export class Failover {
   readonly cuts: ClientPartitions;
   readonly #pool: MemberPool;
   readonly #facilities: Facilities;
-  readonly #lanes = new Map<LaneName, RequestLane>();
+  readonly #laneOf = memoize(new Map<LaneName, RequestLane>(), (name: LaneName) => new RequestLane(laneSizes[name]));
   readonly #closing = new AbortController();
 
   constructor(pool: MemberPool, facilities: Facilities) {
@@ -162,12 +164,6 @@ export class Failover {
       cancelTimer();
       if (!isStreaming) end();
     }
-  }
-
-  #laneOf(name: LaneName): RequestLane {
-    const lane = this.#lanes.get(name) ?? new RequestLane(laneSizes[name]);
-    this.#lanes.set(name, lane);
-    return lane;
   }
 
   close(): void {

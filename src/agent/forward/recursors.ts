@@ -3,19 +3,15 @@ import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { responseCodes } from '../../api/dns/packets.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import type { Endpoint } from '../../model/endpoints.ts';
 import { framed, isResponse, messagesIn, responseCodeOf } from './dns-messages.ts';
-
-export interface Recursor {
-  readonly host: string;
-  readonly port: number;
-}
 
 /** This is the default of Consul's `recursor_timeout`. */
 const timeoutMs = 2_000;
 
 /** Asks one recursor after the other. @returns `null` if none has given a result */
 export async function recurse(
-  recursors: readonly Recursor[],
+  recursors: readonly Endpoint[],
   packet: Buffer,
   isTcp: boolean,
   facilities: Facilities,
@@ -33,7 +29,7 @@ export async function recurse(
   return null;
 }
 
-async function ask({ host, port }: Recursor, query: Buffer, isTcp: boolean, facilities: Facilities) {
+async function ask({ host, port }: Endpoint, query: Buffer, isTcp: boolean, facilities: Facilities) {
   let close = () => {};
   let cancel = () => {};
   const response = await new Promise<Buffer | null>((resolve) => {

@@ -7,8 +7,9 @@ import { endpointOf, endpointsOf } from '../../model/endpoints.ts';
 import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { headerBytes } from '../forward/dns-messages.ts';
+import { readJson } from '../json.ts';
 import { withoutLeadership } from './no-leader.ts';
-import { type Answer, listsNames, readJson } from './questions.ts';
+import { type Answer, listsNames } from './questions.ts';
 
 export interface Part {
   /** Two versions of one part have the same key. */

@@ -1,19 +1,15 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import type { ClientPartition } from '../../model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
-import type { Failover } from '../forward/failover.ts';
+import type { ForwarderOptions } from '../forward/forwarder.ts';
 import { bearer } from '../forward/member-connection.ts';
-import { type AnswerMemory, memoryLimits } from './answer-memory.ts';
+import { memoryLimits } from './answer-memory.ts';
 import type { MemoryStore } from './memory-store.ts';
 import type { Question } from './questions.ts';
 
-export interface MemoryKeeperOptions {
-  readonly memory: AnswerMemory;
+export interface MemoryKeeperOptions extends Omit<ForwarderOptions, 'nodeName' | 'pool'> {
   readonly store: MemoryStore;
-  readonly failover: Failover;
-  readonly defaultToken: () => string | undefined;
-  readonly facilities: Facilities;
   readonly wallMs: () => number;
   readonly log: AgentLog;
 }

@@ -1,6 +1,6 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import type { ClientPartition } from '../../model/client-partition.ts';
-import { parseObject } from '../forward/member-connection.ts';
+import { parseObject } from '../json.ts';
 import { readAnswers, type SavedAnswer, writeAnswers } from './answer-file.ts';
 
 /** Keeps the remembered answers and the agent's latest cut through a restart. The cut has times of the wall clock here. */
@@ -22,7 +22,7 @@ export function memoryStoreAt(file: string): MemoryStore {
     readAnswers: () => readAnswers(file),
     writeAnswers: (answers) => writeAnswers(file, answers),
     async readCut() {
-      const { fromMs, untilMs } = parseObject(await readFile(cutFile).catch(() => Buffer.alloc(0)));
+      const { fromMs, untilMs } = parseObject(await readFile(cutFile).catch(() => ''));
       return typeof fromMs === 'number' && typeof untilMs === 'number' ? { fromMs, untilMs } : null;
     },
     async writeCut(cut) {

@@ -1,7 +1,8 @@
 /** Another instance may have been elected since a member gave an answer. So nothing that the agent remembers names a leader. */
 
 import { leaderLabel } from '../../model/selector/selector.ts';
-import { type Answer, provisional, readJson } from './questions.ts';
+import { readJson } from '../json.ts';
+import { type Answer, provisional } from './questions.ts';
 
 /** Returns the same object if the answer names no leader. */
 export function withoutLeader<T extends Answer>(answer: T): T {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import { hasAnswers } from '../forward/dns-messages.ts';
-import { parseObject } from '../forward/member-connection.ts';
+import { parseObject } from '../json.ts';
 
 /** A read whose response may be remembered. A DNS question is a read of the members' route for DNS. */
 export interface Question {
@@ -56,15 +56,6 @@ export function withOldResult(target: string, fresh: Answer, old: Answer): Answe
 
 export function listsNames(target: string): boolean {
   return /^\/v1\/catalog\/services(\?|$)/.test(target);
-}
-
-/** Returns `undefined` if the body is no JSON. */
-export function readJson(body: Buffer): unknown {
-  try {
-    return JSON.parse(String(body));
-  } catch {
-    return undefined;
-  }
 }
 
 /**

@@ -2,7 +2,7 @@ import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberCalls } from './member-calls.ts';
-import { agentParameter } from './strays.ts';
+import { agentParameter } from './removals.ts';
 
 /** The check with which Consul's API shows that a service is drained. */
 export interface DrainCheck {

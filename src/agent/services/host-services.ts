@@ -1,5 +1,4 @@
 import { errorText } from '../../base/text/error-text.ts';
-import type { Facilities } from '../../client/calls/facilities.ts';
 import { textHeaders } from '../../consul/agent-api.ts';
 import { invalid } from '../../consul/fields.ts';
 import { refuseOtherNamespace } from '../../consul/namespaces.ts';
@@ -11,17 +10,12 @@ import { type AgentEndpoint, readEndpoints, write, writeEndpoints } from './endp
 import { Host, type HostConfig, type HostParts } from './host.ts';
 import { MemberCalls, RefusalError } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
-import type { HostLog } from './problems.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, errorResponse, json } from './requests.ts';
 import { DiskStore, type Store } from './store.ts';
 
-export type { AgentRequest, AgentResponse };
-
-export interface HostServicesOptions {
+export interface HostServicesOptions extends Pick<HostParts, 'facilities' | 'log' | 'token' | 'findAddress'> {
   readonly link: MemberLink;
-  readonly facilities: Facilities;
-  readonly log: HostLog;
   readonly dataDirectory: string;
   /** The configuration, with the final name and address of the node. */
   readonly config: HostConfig;
@@ -29,8 +23,6 @@ export interface HostServicesOptions {
   readonly onReload: () => Promise<void>;
   /** Ends the process. It is called after `leave` has succeeded for a caller of `agent/leave`. */
   readonly onLeave: () => void;
-  readonly token?: HostParts['token'];
-  readonly findAddress?: HostParts['findAddress'];
   /** This option makes the agent register the labelled containers of an engine too. */
   readonly containers?: ContainerOptions | undefined;
   /** The simulator replaces the data directory and the targets of the checks. */
@@ -132,8 +124,7 @@ export class HostServices {
       return { status: 405, headers: { ...textHeaders, allow: endpoint.method }, body };
     }
     try {
-      if (!this.#host.isRunning)
-        throw new RefusalError(503, 'The agent is not running. Try again when it has started.');
+      this.#host.requireRunning();
       for (const name of ['ns', 'namespace', 'partition']) {
         for (const value of request.query.getAll(name)) refuseOtherNamespace(value, `?${name}`);
       }

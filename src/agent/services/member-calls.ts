@@ -1,4 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { readJson } from '../json.ts';
 import { type MemberLink, type MemberRequest, NoMemberError } from '../member-link.ts';
 
 /** A caller waits this long for a member. After that, the agent acts as if no member responded. */
@@ -44,7 +45,7 @@ export class MemberCalls {
   async send<T>(request: MemberRequest): Promise<T> {
     if (request.signal?.aborted) throw new NoMemberError('No member has responded in time.');
     const { status, body } = await this.#link.call(request);
-    const json = parseJson(body);
+    const json = readJson(body);
     if (status < 200 || status >= 300) {
       const { message = body.slice(0, 1_000).replace(/^Permission denied: /, '') } = Object(json);
       throw new RefusalError(status, String(message) || `A member has responded with HTTP ${status}.`);
@@ -64,14 +65,6 @@ export class MemberCalls {
     } finally {
       cancel();
     }
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 import { runInProcessGroup } from '../../base/runtime/process-group.ts';
+import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { Prober } from '../../probes/prober.ts';
 import type { CheckOutcome, Probe } from './check-runner.ts';
@@ -49,13 +50,9 @@ async function runScript(
       'The script cannot be killed, and may be waiting for a disk or a mount. It runs again when it has ended.';
     return { status: 'critical', output: `${timedOut}\n\n${cause}` };
   }
-  const ending = new AbortController();
-  const kill = () => ending.abort();
-  const cancel = facilities.after(options.timeout * 1_000, kill);
-  stopped.addEventListener('abort', kill);
+  const ending = new Ending([stopped], options.timeout * 1_000, facilities);
   const { exitCode, problem, output, gone } = await runInProcessGroup(args, { signal: ending.signal });
-  cancel();
-  stopped.removeEventListener('abort', kill);
+  ending.release();
   if (gone && !stopped.aborted) {
     killed.add(script);
     void gone.then(() => killed.delete(script));

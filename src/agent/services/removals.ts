@@ -1,12 +1,12 @@
-/** The requests with which an agent removes one of its instances from the members. */
+/** The requests with which an agent finds its stray instances, and removes instances from the members. */
 
 import { toHostedRegistration } from '../../consul/hosted-registration.ts';
-import { type HostedCheck, type HostedInstance, hostedPath } from '../../model/nodes/hosted.ts';
-import type { HostNode } from '../../model/nodes/nodes.ts';
+import { type HostedCheck, type HostedInstance, hostedParameter, hostedPath } from '../../model/nodes/hosted.ts';
+import { type HostNode, nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import type { MemberRequest } from '../member-link.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Slot } from './slot.ts';
-import { agentParameter } from './strays.ts';
 
 type Sender = Pick<MemberRequest, 'token' | 'signal'>;
 
@@ -63,4 +63,32 @@ function unlessLasting(error: unknown): void {
 
 function unlessMissing(error: unknown): void {
   if (!(error instanceof RefusalError && [404, 410].includes(error.status))) throw error;
+}
+
+export function agentParameter({ name }: HostNode): string {
+  return `${hostedParameter}=${encodeURIComponent(name)}`;
+}
+
+/**
+ * Returns the ids of the services that an agent has registered for this node, and that this agent does not know.
+ * @throws RefusalError or NoMemberError
+ */
+export async function findStrays(
+  members: MemberCalls,
+  node: HostNode,
+  isKnown: (id: string) => boolean,
+): Promise<readonly string[]> {
+  const path = `/v1/agent/services?${agentParameter(node)}`;
+  const listed = await members.send<Record<string, { readonly Service: string }>>({ method: 'GET', path });
+  const strays: string[] = [];
+  for (const [ID, { Service: Name }] of Object.entries(listed)) {
+    if (isKnown(ID)) continue;
+    // The list can have services that no agent has registered, for example from the loopback of a member with this name.
+    const { name, id } = toHostedRegistration({ node, service: { ID, Name }, checks: [], maintenance: null }).body;
+    const record = await members
+      .send<InstanceRecord>({ method: 'GET', path: `/v1/services/${name}/${id}` })
+      .catch(() => null);
+    if (record && nodeNameOf(record) === node.name) strays.push(ID);
+  }
+  return strays;
 }

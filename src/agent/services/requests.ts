@@ -4,6 +4,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { consulStatusOf, parseFlag, textHeaders } from '../../consul/agent-api.ts';
 import { invalid } from '../../consul/fields.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { readJson } from '../json.ts';
 import { RefusalError } from './member-calls.ts';
 
 /** A request to `/v1/agent/…` whose `Host`, `Origin` and size have been checked. */
@@ -28,12 +29,9 @@ export interface AgentResponse {
 }
 
 export function parseBody({ body }: AgentRequest): unknown {
-  try {
-    return JSON.parse(body.toString().replace(/^\ufeff/, ''));
-  } catch {
-    // The parser's own message would quote the body, which can contain secrets.
-    throw invalid('Request decode failed: the body is not valid JSON.');
-  }
+  const value = readJson(body.toString().replace(/^\ufeff/, ''));
+  if (value === undefined) throw invalid('Request decode failed: the body is not valid JSON.');
+  return value;
 }
 
 /** A parameter without a value is true. */

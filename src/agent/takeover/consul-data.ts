@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isObject } from '../../consul/file-definitions.ts';
 import { embeddedCheckFields } from '../../consul/known-fields.ts';
 import type { Body } from '../config/agent-config.ts';
+import { parseObject } from '../json.ts';
 import type { CheckOutcome } from '../services/check-runner.ts';
 
 export interface SavedService {
@@ -72,16 +73,6 @@ async function readFolder<T>(
     else onSkipped(file, 'The file is damaged.');
   }
   return found;
-}
-
-function parseObject(text: string): Body {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : {};
-  } catch {
-    // The parser's message would quote the file, which can have a token.
-    return {};
-  }
 }
 
 function serviceIn({ Service: service }: Body, file: string): SavedService | null {

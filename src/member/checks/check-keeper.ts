@@ -27,7 +27,7 @@ import { type Check, type CheckResult, type CheckState, isProbed } from '../../m
 import { Streak } from '../../model/checks/thresholds.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
 import type { CheckReport, Instance } from '../../model/machine.ts';
-import type { InstanceUpdate, Registration } from '../../model/records.ts';
+import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { removalByCheck } from '../../registry/check-states.ts';
 import { maxReportsPerCommand } from '../../registry/commands.ts';
@@ -39,7 +39,7 @@ import type { CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';
 import { type CheckObservation, nobodyProbes, ProbeRunner } from './probe-runner.ts';
 import { Probers, type WorkingMember } from './probers.ts';
-import { McpFindingsWriter } from './tools-update.ts';
+import { McpFindingsWriter, type Update } from './tools-update.ts';
 
 /** Probes that are due begin together in rounds, because waking the probe process for each would cost more than the probe. */
 const roundMs = 500;
@@ -66,8 +66,6 @@ const manyInstances = 10;
 
 /** After most instances have failed, removals pause for up to this long, because a network does not return everywhere at once. */
 const maxHoldMs = 60_000;
-
-type Update = (update: InstanceUpdate) => Promise<unknown>;
 
 export interface ClusterView {
   /** The members that are up to date. The list is empty unless this member is one of them. */
@@ -174,10 +172,7 @@ export class CheckKeeper {
   #lookAtMembers(): void {
     this.#context.facilities.probes?.avoid(this.#cluster.memberPorts);
     const probers = this.#probersOf(this.#cluster.workingMembers);
-    if (probers.key !== this.#probers.key) this.#share(probers);
-  }
-
-  #share(probers: Probers): void {
+    if (probers.key === this.#probers.key) return;
     this.#probers = probers;
     for (const leaseId of new Set([...this.#duties.keys(), ...this.#context.state.catalog.checked.probed])) {
       this.#assign(leaseId, takeOverMs);

@@ -7,6 +7,7 @@ import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { sealed } from '../../model/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { unavailable } from '../log/call-errors.ts';
 import { isOnOneMachine } from './probers.ts';
 
 /** The source of a registration that code in this process makes directly, without an API. */
@@ -41,7 +42,7 @@ export async function withOrigin(
   for (const [position, verdict] of verdicts.entries()) {
     if (!verdict) {
       const message = 'This member cannot verify the targets of the checks now. Retry, or use another member.';
-      throw new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+      throw unavailable(message);
     }
     if (typeof verdict === 'string') continue;
     const field = `checks.${position}.target`;

@@ -14,6 +14,8 @@ const descriptionPauseMs = 3_600_000;
 /** The room for the server's description is fixed, so that its length does not decide which tools fit. */
 const descriptionBytes = 500;
 
+export type Update = (update: InstanceUpdate) => Promise<unknown>;
+
 /** A key that is `undefined` is absent from the metadata. */
 type Found = Readonly<Record<FoundKey, unknown>>;
 
@@ -24,11 +26,11 @@ interface ProbedCheck {
 
 /** Stores what `mcp` checks have read from their servers in the metadata of the instances. */
 export class McpFindingsWriter {
-  readonly #update: (update: InstanceUpdate) => Promise<unknown>;
+  readonly #update: Update;
   /** The earliest times of the next update of any kind, and of the next update that changes only descriptions. */
   readonly #pauses = new WeakMap<ProbedCheck, { readonly anyMs: number; readonly descriptionsMs: number }>();
 
-  constructor(update: (update: InstanceUpdate) => Promise<unknown>) {
+  constructor(update: Update) {
     this.#update = update;
   }
 

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { unavailable } from '../log/call-errors.ts';
 
 /**
  * A gap of this length between two ticks means that the process was paused. A busy event loop is late by only a few
@@ -64,10 +64,6 @@ export class PauseDetector {
     // After a pause, Node reads requests before it runs timers, so `tick` may not have detected the pause yet.
     const isTickOverdue = this.#clock.monotonicMs() - (this.#tickMs ?? Number.POSITIVE_INFINITY) >= pauseMs;
     if (!isTickOverdue && arrivedMs > this.#oldUntilMs) return;
-    throw new RegistryError(
-      'service_unavailable',
-      'This process was paused, so this request may be old. It was not carried out. Send it again.',
-      { retryAfterSeconds: 1 },
-    );
+    throw unavailable('This process was paused, so this request may be old. It was not carried out. Send it again.');
   }
 }

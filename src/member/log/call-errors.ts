@@ -8,22 +8,23 @@ export function errorFrom({ code, message, field, retryAfterSeconds }: Forwarded
   });
 }
 
+/** The error of a call that had no effect, and that its client can repeat after a second. */
+export function unavailable(message: string): RegistryError {
+  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+}
+
 /** The error of a call that reached no leader, and so certainly had no effect. */
 export function noLeader(hasLeft: boolean): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
+  return unavailable(
     hasLeft
       ? 'This member was removed from the cluster. Use the address of another member.'
       : 'No leader could be reached. A majority of the members must be running and connected. Retry in a moment.',
-    { retryAfterSeconds: 1 },
   );
 }
 
 export function unconfirmed(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
+  return unavailable(
     'This member could not confirm in time that its data is up to date. It may be starting, or the cluster is overloaded. Retry in a moment.',
-    { retryAfterSeconds: 1 },
   );
 }
 
@@ -36,7 +37,5 @@ export function outcomeUnknown(): RegistryError {
 }
 
 export function overloaded(): RegistryError {
-  return new RegistryError('service_unavailable', 'Too many writes are in progress. Retry in a moment.', {
-    retryAfterSeconds: 1,
-  });
+  return unavailable('Too many writes are in progress. Retry in a moment.');
 }

@@ -10,7 +10,6 @@ import type { CallLimits, LogProgress, Resolvers } from './call-types.ts';
 import { ruleOf } from './command-rules.ts';
 import { maxEntriesMissed } from './proposals.ts';
 import type { AppliedWrite } from './replicated-log.ts';
-import { inSendingOrder } from './write-order.ts';
 
 /**
  * The limits of one message to the leader. A single command may exceed them. The leader proposes a message as one
@@ -258,4 +257,22 @@ function messagesOf(rows: readonly WriteRow[], appliedIndex: number): ForwardCom
 /** All attempts of an update with an idempotency key have the same request id. Each is based on another revision. */
 function isOtherAttempt(applied: Command, own: ClientCommand): boolean {
   return applied.type === 'register' && own.type === 'register' && applied.updatesRevision !== own.updatesRevision;
+}
+
+/**
+ * Sorts writes for the leader. The commands with the largest share of the limits come first, so that heartbeats and
+ * deregistrations still find room under load. A write never overtakes an earlier write for the same instance, because a
+ * deregistration would then find nothing, and the instance would stay. The same holds for a claim and for a session.
+ */
+function inSendingOrder<Write extends { readonly command: ClientCommand }>(writes: Iterable<Write>): Write[] {
+  const lastPriorities = new Map<string, number>();
+  const prioritized = Array.from(writes, (write) => {
+    const { share, subjectOf } = ruleOf(write.command);
+    const subject = subjectOf(write.command);
+    if (subject === null) return { write, priority: share };
+    const priority = Math.min(share, lastPriorities.get(subject) ?? share);
+    lastPriorities.set(subject, priority);
+    return { write, priority };
+  });
+  return prioritized.sort((one, other) => other.priority - one.priority).map(({ write }) => write);
 }

@@ -11,15 +11,12 @@ import {
   bytesPerIndexedValue,
   estimateIndexMemory,
   estimateNewIndexMemory,
-  roomForNewInstances,
   shareForUpdates,
 } from '../../model/stored/memory-estimate.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import { shareOpenToCopies } from '../../registry/sources/source-quota.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { ruleOf } from './command-rules.ts';
-
-export { roomForNewInstances };
 
 const retryAfterSeconds = 10;
 

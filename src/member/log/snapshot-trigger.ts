@@ -24,6 +24,8 @@ const heartbeatsPerEntry = 20;
 /** A snapshot that is postponed for a follower waits until the log has grown by this many times the usual amount. */
 const patience = 4;
 
+type TriggerSettings = Pick<MemberSettings, 'snapshotEveryEntries' | 'snapshotEveryBytes'>;
+
 /**
  * Decides when to take the next snapshot.
  *
@@ -42,7 +44,7 @@ const patience = 4;
  * snapshots.
  */
 export class SnapshotTrigger {
-  readonly #settings: Pick<MemberSettings, 'snapshotEveryEntries' | 'snapshotEveryBytes'>;
+  readonly #settings: TriggerSettings;
   /** The number of instances in the last snapshot. */
   #instances: number;
   readonly #random: Random;
@@ -59,11 +61,7 @@ export class SnapshotTrigger {
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
   /** @param instances the number of instances in the snapshot that this member started from, or 0 without a snapshot */
-  constructor(
-    settings: Pick<MemberSettings, 'snapshotEveryEntries' | 'snapshotEveryBytes'>,
-    instances: number,
-    random: Random,
-  ) {
+  constructor(settings: TriggerSettings, instances: number, random: Random) {
     this.#settings = settings;
     this.#instances = instances;
     this.#grownFrom = instances;
@@ -143,7 +141,7 @@ export class SnapshotTrigger {
     );
   }
 
-  /** Starts counting anew, because a snapshot with this many instances begins. */
+  /** Starts counting again, because a snapshot with this many instances begins. */
   begin(instances: number): void {
     this.#instances = instances;
     this.#grownFrom = instances;

@@ -393,7 +393,7 @@ function stoppedPeers(unconnected: FoundingSituation['unconnected']): readonly N
   return peersThat(unconnected, ({ kind, isMisaddressed }) => kind === 'unanswered' && !isMisaddressed);
 }
 
-function isRestored(founders: readonly Founder[]): boolean {
+export function isRestored(founders: readonly Founder[]): boolean {
   return founders.some(({ restored }) => restored);
 }
 

@@ -10,6 +10,7 @@ import {
   diagnoseWaitingMember,
   type HeardIntroduction,
   haveSameMembers,
+  isRestored,
   peersOption,
   type UnconnectedPeer,
 } from './founding-diagnosis.ts';
@@ -207,7 +208,7 @@ export class Founding {
 
   /** Whether the cluster began with a backup. Members that have not received it must not elect each other. */
   get isRestored(): boolean {
-    return this.#members.founders.some(({ restored }) => restored);
+    return isRestored(this.founders);
   }
 
   /**

@@ -1,10 +1,10 @@
 import { names } from '../../model/advice/advice-text.ts';
-import { RegistryError } from '../../model/errors.ts';
 import type { Command } from '../../model/machine.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { firstLevel, levelOf } from '../../registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
+import { unavailable } from '../log/call-errors.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 
 /**
@@ -48,10 +48,8 @@ export class LevelKeeper {
     const level = levelOf(command);
     if (level <= this.#context.state.position.featureLevel) return;
     const older = this.#supported().flatMap(([id, supported]) => (supported < level ? [id] : []));
-    throw new RegistryError(
-      'service_unavailable',
+    throw unavailable(
       `This feature works when all members run a release that has it.${older.length > 0 ? ` Upgrade and start ${names(older)}.` : ' Retry in a moment.'}`,
-      { retryAfterSeconds: 1 },
     );
   }
 

@@ -302,7 +302,7 @@ export class MembershipKeeper {
 
   /** Whether a majority of the other voters works, so that the cluster continues without this one. */
   #isSafeWithout(id: NodeId, status: RaftStatus): boolean {
-    const others = status.membership.voters.filter((each) => each !== id);
+    const others = without(status.membership.voters, id);
     return this.#working(others, status).length * 2 > others.length;
   }
 

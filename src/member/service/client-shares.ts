@@ -48,21 +48,17 @@ export class ClientShares {
    * @returns a function to call when the registration has ended, without an argument if it failed
    */
   begin(client: string, registration: Registration, added: Amount): EndRegistration {
-    let share = this.#byClient.get(client);
-    if (!share) {
-      share = { client, instances: 0, bytes: 0 };
-      this.#byClient.set(client, share);
-    }
-    const counted = share;
-    this.#count(counted, registration, 1);
+    const share = this.#byClient.get(client) ?? { client, instances: 0, bytes: 0 };
+    this.#byClient.set(client, share);
+    this.#count(share, registration, 1);
     this.#inProgress = sum(this.#inProgress, added);
     return (listed) => {
       this.#inProgress = sum(this.#inProgress, added, -1);
       if (listed && !this.#byLease.has(listed.leaseId)) {
-        this.#byLease.set(listed.leaseId, counted);
-        this.#count(counted, listed.registration, 1);
+        this.#byLease.set(listed.leaseId, share);
+        this.#count(share, listed.registration, 1);
       }
-      this.#count(counted, registration, -1);
+      this.#count(share, registration, -1);
     };
   }
 

@@ -25,7 +25,7 @@ import { asLogged } from '../../registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
 import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import { outcomeUnknown } from '../log/call-errors.ts';
+import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';
 
@@ -200,7 +200,7 @@ function rejectOutdatedRefusal(result: CommandResult, caughtUpIndex: number): vo
 
 function waitedTooLong(): RegistryError {
   const message = 'This request waited too long behind other drains of nodes. It was not carried out. Send it again.';
-  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+  return unavailable(message);
 }
 
 function unknownNode(node: string): RegistryError {

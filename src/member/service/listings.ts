@@ -5,7 +5,6 @@ import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { Listing, ListingScope, ListingView, ServiceScope } from '../../model/compat.ts';
 import { indexOfRevision, revisionOfIndex } from '../../model/consul/indexes.ts';
-import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { ChangeType } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -16,6 +15,7 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { instanceOf } from '../../registry/catalog/packed-registration.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
 import { memoryOfRecords } from './response-memory.ts';
@@ -74,7 +74,7 @@ export class Listings {
   read<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
     if (view.isForLeader && scope.of === 'service' && !this.#readiness.mayNameLeader(scope.name)) {
       const reason = 'This member has only the data on its disk, so it cannot name a leader. Ask another member.';
-      return Promise.reject(new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 }));
+      return Promise.reject(unavailable(reason));
     }
     if (!options.longPoll && this.#readiness.isReady(options)) return this.#respond(scope, view, options);
     return this.#wait(scope, options).then(() => this.#respond(scope, view, options));

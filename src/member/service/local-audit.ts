@@ -40,10 +40,12 @@ const retryMs = 500;
 
 const defaultPageSize = 100;
 
+type AuditReadiness = Pick<Readiness, 'isServing' | 'catchUp' | 'timeoutMs'>;
+
 /** Writes the admin operations that this member has served to the replicated audit, and reads the audit. */
 export class LocalAudit implements AuditService {
   readonly #context: MemberContext;
-  readonly #readiness: Pick<Readiness, 'isServing' | 'catchUp' | 'timeoutMs'>;
+  readonly #readiness: AuditReadiness;
   readonly #log: Pick<ReplicatedLog, 'write'>;
   readonly #queue = new AuditQueue();
   /** The keys of the reports that were written at once in the current period of `gatherMs`. */
@@ -58,11 +60,7 @@ export class LocalAudit implements AuditService {
   #cancelRetry: (() => void) | null = null;
   #isStopped = false;
 
-  constructor(
-    context: MemberContext,
-    readiness: Pick<Readiness, 'isServing' | 'catchUp' | 'timeoutMs'>,
-    log: Pick<ReplicatedLog, 'write'>,
-  ) {
+  constructor(context: MemberContext, readiness: AuditReadiness, log: Pick<ReplicatedLog, 'write'>) {
     this.#context = context;
     this.#readiness = readiness;
     this.#log = log;

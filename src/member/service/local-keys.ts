@@ -23,7 +23,6 @@ import {
 import type { LongPoll, ServedOptions } from '../../model/service.ts';
 import { keyQuotaLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import type { Quotas } from '../log/quotas.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
 import type { Readiness } from './readiness.ts';
@@ -38,21 +37,17 @@ const bytesPerListedKey = 200;
 
 const newerTransaction = `The transaction has more than ${maxOperationsOfOlderReleases} operations or the verb get-or-empty.`;
 
-interface KeysParts extends WriteParts {
-  readonly quotas: Pick<Quotas, 'limit'>;
-}
-
 /** Consul's keys as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
 export class LocalKeys implements KeyService {
   readonly waiters = new KeyWaiters();
   readonly #context: MemberContext;
-  readonly #parts: KeysParts;
+  readonly #parts: WriteParts;
   readonly #writes: Writes;
   readonly #readiness: Readiness;
   /** The index of the store when the blocking reads were last told of a change. */
   #announcedIndex = 0;
 
-  constructor(context: MemberContext, parts: KeysParts) {
+  constructor(context: MemberContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
     this.#writes = new Writes(context, parts);

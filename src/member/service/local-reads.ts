@@ -12,7 +12,7 @@ import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
-import { RegistryError } from '../../model/errors.ts';
+import type { RegistryError } from '../../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Overview, SearchQuery, ServiceStates } from '../../model/overview.ts';
@@ -43,6 +43,7 @@ import { addingVerdicts, type Records } from '../../views/verdict/index.ts';
 import { findingServiceStates } from '../../views/verdict/service-states.ts';
 import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';
 import { XdsFollowers } from './followers.ts';
 import { Listings } from './listings.ts';
@@ -86,37 +87,22 @@ export class LocalReads {
   readonly #tasks: SharedRead<TaskIndex>;
 
   constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
-    const { clock } = context.facilities;
-    const currentState = () => context.state;
     this.#context = context;
     this.#readiness = readiness;
     this.#scheduler = context.scheduler;
     this.#quotas = quotas;
     const graphs = new GraphMaker();
-    this.#graphs = new SharedRead(
-      currentState,
-      (state) => makingGraph(this.#records(), state.position, graphs),
-      this.#scheduler,
-      clock,
-      graphAgeMs,
-    );
+    this.#graphs = new SharedRead(context, (state) => makingGraph(this.#records(), state.position, graphs), graphAgeMs);
     const overviews = (hasDetails: boolean) =>
       new SharedRead(
-        currentState,
+        context,
         (state) => makingOverview(state.catalog, state.position, watches.history.recent, this.#records(), hasDetails),
-        this.#scheduler,
-        clock,
         overviewAgeMs,
       );
     this.#overviews = overviews(true);
     this.#briefOverviews = overviews(false);
     const tasks = new TaskIndex(memoryBudget(context.settings.heapLimitBytes).taskIndex);
-    this.#tasks = new SharedRead(
-      currentState,
-      (state) => tasks.updating(state.catalog, state.position.revision),
-      this.#scheduler,
-      clock,
-    );
+    this.#tasks = new SharedRead(context, (state) => tasks.updating(state.catalog, state.position.revision));
     this.#watching = new Watching(context, readiness, watches);
     this.listings = new Listings(context, readiness, this.#watching, quotas);
     this.followers = new XdsFollowers(context, readiness, watches, this.listings);
@@ -477,9 +463,7 @@ function* makingRecords(instances: readonly Instance[]): Sliced<InstanceRecord[]
 }
 
 function slowQuery(timeoutMs: number): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
+  return unavailable(
     `The query did not end within ${timeoutMs} ms. Retry in a moment, ask another member, or narrow the query, for example to one service.`,
-    { retryAfterSeconds: 1 },
   );
 }

@@ -23,23 +23,18 @@ import {
 import { maxActorCharacters } from '../../registry/commands.ts';
 import { sourcesLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
 import { sourceRequestId } from './writes/request-ids.ts';
 import { type ResultOf, type WriteParts, Writes } from './writes/writes.ts';
 
-interface SourceParts extends WriteParts {
-  readonly quotas: Pick<Quotas, 'limit'>;
-}
-
 /** The sources as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
 export class LocalSources implements SourceService {
   readonly #context: MemberContext;
-  readonly #parts: SourceParts;
+  readonly #parts: WriteParts;
   readonly #writes: Writes;
   readonly #readiness: Readiness;
 
-  constructor(context: MemberContext, parts: SourceParts) {
+  constructor(context: MemberContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
     this.#writes = new Writes(context, parts);

@@ -1,17 +1,15 @@
 import type { Clock } from '../../base/clock.ts';
 import { adviceOf } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
-import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { MemberSettings } from '../context/settings.ts';
+import { unavailable } from '../log/call-errors.ts';
 import { hasUsableState, isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
 import type { FoundingState } from '../log/stored-state.ts';
 
 /** How often a waiting request checks whether the cluster has been founded. */
 const checkEveryMs = 20;
-
-export type { FoundingState };
 
 /** Lets requests wait until this member may serve them. */
 export class Readiness {
@@ -46,7 +44,7 @@ export class Readiness {
     while (!this.isServing) {
       if (this.#clock.monotonicMs() >= untilMs) {
         const reason = adviceOf(this.#founding.findings) ?? 'The cluster is not founded yet.';
-        throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
+        throw unavailable(reason);
       }
       await new Promise<void>((resolve) => this.#clock.after(checkEveryMs, resolve));
     }
@@ -70,7 +68,7 @@ export class Readiness {
       if (hasUsableState(this.#log)) return;
       const { isFarBehind, stored } = this.#log;
       const reason = isFarBehind ? finding('far-behind', [this.#settings.nodeId]).message : stored.refusal;
-      throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
+      throw unavailable(reason);
     });
   }
 

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
-import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { isExpectation } from '../../model/causes/cluster-events.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import type { MemberContext } from '../context/member-context.ts';
 
 export interface Made<T> {
   readonly value: T;
@@ -23,21 +23,21 @@ export class SharedRead<T> {
    * @param maxAgeMs the age at which a result that depends on the time is computed again, even for the same revision
    */
   constructor(
-    state: () => RegistryState,
+    context: MemberContext,
     making: (state: RegistryState) => Sliced<Made<T>>,
-    scheduler: Scheduler,
-    clock: Clock,
     maxAgeMs = Number.POSITIVE_INFINITY,
   ) {
+    const { scheduler } = context;
+    const { clock } = context.facilities;
     this.#clock = clock;
     this.#maxAgeMs = maxAgeMs;
     this.#work = new SharedWork(
       async () => {
         const atMs = clock.monotonicMs();
-        const isCurrent = this.#latest?.revision === state().position.revision && this.#ageMs() < maxAgeMs;
-        const expectation = state().clusterEvents().findLast(isExpectation)?.number;
+        const isCurrent = this.#latest?.revision === context.state.position.revision && this.#ageMs() < maxAgeMs;
+        const expectation = context.state.clusterEvents().findLast(isExpectation)?.number;
         if (!this.#latest || !isCurrent || expectation !== this.#expectation) {
-          this.#latest = { ...(await scheduler.inSlices(making(state()))), madeMs: atMs };
+          this.#latest = { ...(await scheduler.inSlices(making(context.state))), madeMs: atMs };
           this.#expectation = expectation;
         }
         return atMs;

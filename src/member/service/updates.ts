@@ -1,4 +1,3 @@
-import { RegistryError } from '../../model/errors.ts';
 import type { CommandResult, Instance, RegisterCommand } from '../../model/machine.ts';
 import { ownerOf, refuseHosted } from '../../model/owners.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../model/records.ts';
@@ -6,6 +5,7 @@ import { updated } from '../../model/validation/validation.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
+import { unavailable } from '../log/call-errors.ts';
 import type { Heartbeats } from './heartbeats.ts';
 import { withOwningNode } from './writes/owning-node.ts';
 
@@ -68,10 +68,8 @@ export class Updates {
       const written = { ...instance, registration: command.registration, revision: result.result.revision };
       return toRecord(this.#context.state.catalog.find(name, id) ?? written);
     }
-    throw new RegistryError(
-      'service_unavailable',
+    throw unavailable(
       `The update of instance '${id}' of service '${name}' waited too long for other writes. Retry in a moment.`,
-      { retryAfterSeconds: 1 },
     );
   }
 

@@ -4,7 +4,7 @@ import type { NextEvents } from '../../history/history.ts';
 import { statusGroupAt } from '../../history/status-groups.ts';
 import { toChangeEvent } from '../../history/watching.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import { RegistryError } from '../../model/errors.ts';
+import type { RegistryError } from '../../model/errors.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../model/records.ts';
@@ -17,6 +17,8 @@ import type {
 } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { unavailable } from '../log/call-errors.ts';
+import { waitWithJitter } from './key-waiters.ts';
 import type { Readiness } from './readiness.ts';
 import { ChosenRegions } from './regions/chosen-regions.ts';
 import { withConsul } from './regions/consul-records.ts';
@@ -45,11 +47,6 @@ const searchProgressMs = 200;
  */
 const eventsPerTurn = 20;
 
-/**
- * A long poll waits up to this fraction longer than requested, so that many long polls do not return at the same time.
- */
-const jitterShare = 1 / 16;
-
 /** The estimated memory of a watch's subscription to one topic. */
 const bytesPerTopic = 400;
 
@@ -59,10 +56,8 @@ function isOfTypes(event: RegistryEvent | undefined, types: readonly ChangeType[
 }
 
 function outdated(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
+  return unavailable(
     'The registry changed too much while this watch was receiving the current state. Start a new watch, and read its events faster.',
-    { retryAfterSeconds: 1 },
   );
 }
 
@@ -267,8 +262,7 @@ export class Watching {
     // A revision that this registry has not reached comes from another cluster, so the client's data is outdated
     // already.
     if (after > this.#context.state.position.revision) return;
-    const jitterMs = this.#context.facilities.random.integer(Math.ceil(waitMs * jitterShare) + 1);
-    const untilMs = this.#context.nowMs() + waitMs + jitterMs;
+    const untilMs = this.#context.nowMs() + waitWithJitter(waitMs, this.#context.facilities.random);
     const watch = this.#add(filter, after, options, true);
     // The client may already have the events with the revision `after`. Returning for them would make it poll in a loop.
     const cluster = isAwaited ? this.#followCluster(watch, after + 1) : null;

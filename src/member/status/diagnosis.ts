@@ -3,13 +3,13 @@ import { writeBlockers } from '../../model/advice/commit-ability.ts';
 import { type Finding, findingsOf, isReminder } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import type { MemberStatus } from '../../model/service.ts';
+import { roomForNewInstances } from '../../model/stored/memory-estimate.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 import { differingOptions, servingOptions } from '../context/shared-options.ts';
-import { roomForNewInstances } from '../log/quotas.ts';
 import { isUpToDate } from '../log/replicated-log.ts';
 import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } from '../membership/membership-keeper.ts';
 import { certificateCodes, credentialCodes, issuerCodes, ofRunningMembers } from './credential-findings.ts';
@@ -101,7 +101,7 @@ export function diagnose(situation: Situation, ofState: readonly Finding[] = [])
     ...ofState,
     ...drained.map((id) => finding('drained', [id])),
     ...alerts.filter(isReminder),
-    differentServing(situation),
+    differentOptions(situation, 'serving-differs'),
   );
 }
 
@@ -127,7 +127,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
     situation.isFarBehind && ofFounding.length === 0 ? finding('far-behind', [situation.self]) : null,
     frequentRestarts(situation) ?? frequentFailovers(situation),
     fullDisks(situation),
-    differentOptions(situation),
+    differentOptions(situation, 'options-differ'),
     lowMemory(situation),
     wrongClock(situation),
     ...ofRunningMembers(situation, certificateCodes),
@@ -288,31 +288,19 @@ function fullDisks({ raft, reports }: Situation): Found {
 }
 
 /**
- * Finds options that differ between members. One member could then reject the clients of another, or give them other
- * lease times.
+ * Finds options that differ between members. With `options-differ`, one member could reject the clients of another, or
+ * give them other lease times. `serving-differs` is about DNS, TLS and proxies: a client that switches members could fail.
  */
-function differentOptions({ self, own, reports }: Situation): Found {
+function differentOptions({ self, own, reports }: Situation, code: 'options-differ' | 'serving-differs'): Found {
   for (const [id, { reachable, report }] of reports) {
     const differing = reachable ? differingOptions(own.optionDigests, report.optionDigests) : [];
-    const options = differing.filter((name) => !isForServing(name));
-    if (options.length > 0) return finding('options-differ', [self, id], options);
+    const options = differing.filter((name) => code === (isForServing(name) ? 'serving-differs' : 'options-differ'));
+    if (options.length > 0) return finding(code, [self, id], options);
   }
   return null;
 }
 
 const isForServing = (option: string): boolean => servingOptions.some((name) => name === option);
-
-/**
- * Finds DNS, TLS and proxy settings that differ between members. A client that switches to another member could then
- * fail.
- */
-function differentServing({ self, own, reports }: Situation): Found {
-  for (const [id, { reachable, report }] of reports) {
-    const options = reachable ? differingOptions(own.optionDigests, report.optionDigests).filter(isForServing) : [];
-    if (options.length > 0) return finding('serving-differs', [self, id], options);
-  }
-  return null;
-}
 
 /**
  * Finds a member that has less memory than this member, and too little for the state, even if that member has stopped.

@@ -10,9 +10,9 @@ import { onTestFinished } from 'vitest';
 import { DnsFront } from '../../../src/agent/forward/dns-front.ts';
 import { HttpFront } from '../../../src/agent/forward/http-front.ts';
 import { type AgentLimits, agentLimits } from '../../../src/agent/forward/limits.ts';
-import type { Recursor } from '../../../src/agent/forward/recursors.ts';
 import { createForwarding, type ForwardingOptions } from '../../../src/agent/forwarding.ts';
 import type { Facilities } from '../../../src/client/calls/facilities.ts';
+import type { Endpoint } from '../../../src/model/endpoints.ts';
 import { decode } from '../../api/dns/dns-member.ts';
 import { freePorts } from '../../harness/cluster.ts';
 
@@ -117,7 +117,7 @@ export async function askDns(port: number, query: Buffer) {
 interface BenchOptions extends Partial<Omit<ForwardingOptions, 'limits'>> {
   readonly limits?: Partial<AgentLimits>;
   readonly domain?: string;
-  readonly recursors?: readonly Recursor[];
+  readonly recursors?: readonly Endpoint[];
 }
 
 /** An agent without services of its own. */

@@ -2,13 +2,8 @@ import { harmlessDelayMs } from '../../../model/leases/heartbeat-delays.ts';
 import type { ServedOptions } from '../../../model/service.ts';
 import type { BareLease } from '../../../registry/locks/bare-leases.ts';
 import type { MemberContext } from '../../context/member-context.ts';
-import type { Quotas } from '../../log/quotas.ts';
 import type { Readiness } from '../readiness.ts';
 import { type WriteParts, Writes } from '../writes/writes.ts';
-
-export interface LeaseParts extends WriteParts {
-  readonly quotas: Pick<Quotas, 'leaseBytes'>;
-}
 
 /** A client that a quota has refused is told to try again after this time. */
 export const retryAfterSeconds = 10;
@@ -18,13 +13,13 @@ export class LeaseCalls {
   readonly writes: Writes;
   readonly readiness: Readiness;
   readonly #context: MemberContext;
-  readonly #parts: LeaseParts;
+  readonly #parts: WriteParts;
   /** The leases that the backlog attributes to a client of this member, by the text that names their claim or session. */
   readonly #attributed = new Map<string, number>();
   /** The leases that are being renewed although their request exceeded a limit. */
   readonly #overLimit = new Set<number>();
 
-  constructor(context: MemberContext, parts: LeaseParts) {
+  constructor(context: MemberContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
     this.writes = new Writes(context, parts);

@@ -31,7 +31,8 @@ import type { ReadonlyClaimTable } from '../../../registry/locks/claim-table.ts'
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters } from '../key-waiters.ts';
 import { revocationRequestId } from '../writes/request-ids.ts';
-import { LeaseCalls, type LeaseParts, retryAfterSeconds } from './lease-calls.ts';
+import type { WriteParts } from '../writes/writes.ts';
+import { LeaseCalls, retryAfterSeconds } from './lease-calls.ts';
 
 /** The estimated memory of a lock in a response, without its owners. */
 const bytesPerListedLock = 500;
@@ -41,10 +42,10 @@ export class LocalLocks implements LockService {
   /** The calls that wait for a change of a claim. The text of the claim is their key. */
   readonly waiters = new KeyWaiters();
   readonly #context: MemberContext;
-  readonly #parts: LeaseParts;
+  readonly #parts: WriteParts;
   readonly #calls: LeaseCalls;
 
-  constructor(context: MemberContext, parts: LeaseParts) {
+  constructor(context: MemberContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
     this.#calls = new LeaseCalls(context, parts);

@@ -15,7 +15,8 @@ import type { SessionLease } from '../../../registry/locks/bare-leases.ts';
 import type { ReadonlySessionTable } from '../../../registry/locks/session-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters, waitWithJitter } from '../key-waiters.ts';
-import { LeaseCalls, type LeaseParts, retryAfterSeconds } from './lease-calls.ts';
+import type { WriteParts } from '../writes/writes.ts';
+import { LeaseCalls, retryAfterSeconds } from './lease-calls.ts';
 
 type SessionsQuery = Parameters<SessionService['read']>[0];
 
@@ -26,10 +27,10 @@ const anySession = { key: '', isPrefix: true };
 export class LocalSessions implements SessionService {
   readonly waiters = new KeyWaiters();
   readonly #context: MemberContext;
-  readonly #parts: LeaseParts;
+  readonly #parts: WriteParts;
   readonly #calls: LeaseCalls;
 
-  constructor(context: MemberContext, parts: LeaseParts) {
+  constructor(context: MemberContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
     this.#calls = new LeaseCalls(context, parts);

@@ -1,6 +1,7 @@
-import { RegistryError } from '../../../model/errors.ts';
+import type { RegistryError } from '../../../model/errors.ts';
 import type { ServedOptions } from '../../../model/service.ts';
 import type { MemberContext } from '../../context/member-context.ts';
+import { unavailable } from '../../log/call-errors.ts';
 import type { ReplicatedLog } from '../../log/replicated-log.ts';
 import type { Readiness } from '../readiness.ts';
 
@@ -88,9 +89,7 @@ export class ReturningMember {
 }
 
 function catchingUp(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
+  return unavailable(
     'This member is catching up after its restart, and has not carried out the write. Use another member, or retry in a moment.',
-    { retryAfterSeconds: 1 },
   );
 }

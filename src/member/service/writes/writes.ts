@@ -8,9 +8,11 @@ import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../regis
 import type { MemberContext } from '../../context/member-context.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
 import { ruleOf } from '../../log/command-rules.ts';
+import type { Quotas } from '../../log/quotas.ts';
 import type { ReplicatedLog } from '../../log/replicated-log.ts';
+import type { FoundingState } from '../../log/stored-state.ts';
 import type { LevelKeeper } from '../../membership/level-keeper.ts';
-import { type FoundingState, Readiness } from '../readiness.ts';
+import { Readiness } from '../readiness.ts';
 import { requestIdOnNode } from './request-ids.ts';
 import { ReturningMember } from './returning-member.ts';
 
@@ -19,6 +21,7 @@ export interface WriteParts {
   readonly founding: FoundingState;
   readonly pauses: Pick<PauseDetector, 'rejectOldWrite'>;
   readonly levels: Pick<LevelKeeper, 'check'>;
+  readonly quotas: Pick<Quotas, 'limit' | 'leaseBytes'>;
 }
 
 /** `Writes` turns a refusal because of the caller's node into an error, so its users never get that result. */
