@@ -18,7 +18,7 @@ import { CommandWithHelp } from './terminal/help.ts';
 import { addJsonFlags } from './terminal/output.ts';
 
 /** @param trailing the arguments after `--` */
-type AddCommand = (program: Command, io: CommandIo, trailing: readonly string[]) => void;
+type AddCommand = (program: CommandWithHelp, io: CommandIo, trailing: readonly string[]) => void;
 
 /**
  * The commands, grouped as `--help` shows them. Each command is loaded on demand, because the modules of `serve` take longer to

@@ -35,17 +35,10 @@ function numberIn({ unit, minimum, maximum }: NumberRange, pattern: RegExp, kind
 
 export const wholeNumber = (range: NumberRange) => numberIn(range, /^\d+$/, 'whole number');
 
+const emptyAsNull = z.string().transform((text) => text || null);
+
 /** An empty text gives `null`, which stands for a default that is computed later. */
-export function optionalWholeNumber(range: NumberRange) {
-  const number = wholeNumber(range);
-  return z.string().transform((text, context) => {
-    if (text === '') return null;
-    const parsed = number.safeParse(text);
-    if (parsed.success) return parsed.data;
-    for (const { message } of parsed.error.issues) context.addIssue({ code: 'custom', message });
-    return z.NEVER;
-  });
-}
+export const optionalWholeNumber = (range: NumberRange) => emptyAsNull.pipe(wholeNumber(range).nullable());
 
 export const port = z.string().transform((text, context) => {
   const value = Number(text);
@@ -55,10 +48,7 @@ export const port = z.string().transform((text, context) => {
 });
 
 /** An empty text gives `null`, which means that the port is not opened. */
-export const optionalPort = z
-  .string()
-  .transform((text) => text || null)
-  .pipe(port.nullable());
+export const optionalPort = emptyAsNull.pipe(port.nullable());
 
 export const secondsInAYear = 31_536_000;
 
@@ -91,20 +81,10 @@ export const optionalEnvironment = z.preprocess(
   z.enum([...environments, ''], { error: ({ input }) => environmentProblem(input) }),
 );
 
-const truth: ReadonlyMap<string, boolean> = new Map([
-  ['true', true],
-  ['1', true],
-  ['yes', true],
-  ['false', false],
-  ['0', false],
-  ['no', false],
-]);
-
-export const trueOrFalse = z.string().transform((text, context) => {
-  const value = truth.get(text.toLowerCase());
-  if (value !== undefined) return value;
-  context.addIssue({ code: 'custom', message: 'must be true or false' });
-  return z.NEVER;
+export const trueOrFalse = z.stringbool({
+  truthy: ['true', '1', 'yes'],
+  falsy: ['false', '0', 'no'],
+  error: 'must be true or false',
 });
 
 /** The path of a file or a directory. An empty text means that the option is not set. */
@@ -141,10 +121,7 @@ export const optionalUrl = z
 
 /** Host names without scheme and port, separated by commas, in lower case. */
 export const hostNames = z.string().transform((text, context): readonly string[] => {
-  const names = text
-    .split(',')
-    .map((name) => name.trim().toLowerCase())
-    .filter((name) => name !== '');
+  const names = text.split(',').flatMap((name) => name.trim().toLowerCase() || []);
   for (const name of names) {
     if (/^[a-z0-9._-]+$/.test(name)) continue;
     const message = `must be host names without scheme and port, such as "registry.example.com", which "${name}" is not`;

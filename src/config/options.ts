@@ -167,81 +167,29 @@ function requireDnsNetworks(options: MemberOptions): void {
   ]);
 }
 
+/** The parsed value of each option, under the key that the table gives it. */
+type ValuesByKey = { readonly [S in (typeof optionTable)[number] as S['key'] & string]: OptionValues[S['name']] };
+
+/** Adds the secrets from files, and the defaults that depend on other options. */
 function assemble(
   values: OptionValues,
   tokensInFile: readonly string[] | null,
   secretsInFile: readonly string[] | null,
 ): MemberOptions {
-  const { host, peers } = values;
-  const [nodeId, peerPort] = [values['node-id'], values['peer-port']];
-  const [restPort, grpcPort] = [values['rest-port'], values['grpc-port']];
+  const entries = optionTable.flatMap(({ name, key }) => (key === null ? [] : [[key, values[name]]]));
+  const parsed: ValuesByKey = Object.fromEntries(entries);
+  const { nodeId, host, peers, restPort, grpcPort, peerPort } = parsed;
   const reachableHost = isEveryInterface(host) ? 'localhost' : host;
-  const tls = {
-    secure: values.secure,
-    tls: values.tls,
-    tlsCert: values['tls-cert'],
-    allowsPlaintext: values['allow-plaintext'],
-  };
-  const restAddress = values['rest-address'] || `http://${addressOf(reachableHost, restPort)}`;
+  const restAddress = parsed.restAddress || `http://${addressOf(reachableHost, restPort)}`;
   return {
-    ...tls,
-    tlsKey: values['tls-key'],
-    anonymous: values.anonymous,
-    jwtIssuers: values['jwt-issuers'],
-    nodeId,
-    clusterId: values['cluster-id'],
+    ...parsed,
     peers: peers.size > 0 ? peers : new Map([[nodeId, addressOf(reachableHost, peerPort)]]),
-    joins: values.join,
-    role: values.role,
-    replaceAfterSeconds: values['replace-after'],
-    rejoins: values.rejoin,
-    replaces: values.replaces,
-    dataDir: values['data-dir'],
-    storage: values.storage,
-    logLevel: values['log-level'],
-    host,
-    restPort,
-    grpcPort,
-    peerPort,
-    peerHost: values['peer-host'] || host,
+    peerHost: parsed.peerHost || host,
     // An address from before the switch to TLS needs no change.
-    restAddress: restAddress.replace(/^http:/i, `${schemeOf(tls)}:`),
-    grpcAddress: values['grpc-address'] || addressOf(reachableHost, grpcPort),
-    dnsPort: values['dns-port'],
-    dnsAllow: values['dns-allow'],
-    checkAllow: values['check-allow'],
-    checkOnly: values['check-only'],
-    trustedProxies: values['trusted-proxies'],
-    datacenter: values.datacenter,
-    defaultEnvironment: values['default-environment'] || undefined,
-    consulIds: values['consul-ids'],
-    authTokens: tokensInFile ?? values['auth-token'],
-    clusterSecrets: secretsInFile ?? values['cluster-secret'],
-    allowedHosts: values['allowed-hosts'],
-    heartbeatIntervalSeconds: values['heartbeat-interval'],
-    unhealthyAfterSeconds: values['unhealthy-after'],
-    removeAfterSeconds: values['remove-after'],
-    massSilenceGraceSeconds: values['mass-silence-grace'],
-    ttlMinSeconds: values['ttl-min'],
-    ttlMaxSeconds: values['ttl-max'],
-    validateDependencies: values['validate-dependencies'],
-    tickMs: values['tick-ms'],
-    raftHeartbeatMs: values['raft-heartbeat-ms'],
-    electionTimeoutMs: values['election-timeout-ms'],
-    snapshotEveryEntries: values['snapshot-every-entries'],
-    snapshotEveryBytes: values['snapshot-every-bytes'],
-    keepEntries: values['keep-entries'],
-    historyDays: values['history-days'],
-    historyMaxBytes: values['history-max-bytes'],
-    backupDir: values['backup-dir'],
-    backupEverySeconds: values['backup-every'],
-    backupKeep: values['backup-keep'],
-    maxInstances: values['max-instances'],
-    maxStateBytes: values['max-state-bytes'],
-    maxKeys: values['max-keys'],
-    requestTimeoutMs: values['request-timeout-ms'],
-    leaderWaitMs: values['leader-wait-ms'],
-    maxDiskAgeSeconds: values['max-disk-age'],
-    shutdownGraceMs: values['shutdown-grace-ms'],
+    restAddress: restAddress.replace(/^http:/i, `${schemeOf(parsed)}:`),
+    grpcAddress: parsed.grpcAddress || addressOf(reachableHost, grpcPort),
+    defaultEnvironment: parsed.defaultEnvironment || undefined,
+    authTokens: tokensInFile ?? parsed.authTokens,
+    clusterSecrets: secretsInFile ?? parsed.clusterSecrets,
   };
 }

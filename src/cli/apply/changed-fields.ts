@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
+import { isObject } from '../../consul/file-definitions.ts';
 import { owningNodeKey } from '../../model/access/node-limits.ts';
 import { type Check, type CheckRecord, isProbed } from '../../model/checks/checks.ts';
 import { foundKeys } from '../../model/checks/mcp-findings.ts';
@@ -7,7 +8,6 @@ import { endpointOf } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { optionalClientFields } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
-import { isObject } from './input-files.ts';
 import type { FileEntry } from './services-file.ts';
 
 /** `permanent` and `checks` have rules of their own, and no permanent instance has `confirms_handover`. */

@@ -8,7 +8,7 @@ import { HclError } from '../../consul/hcl/hcl-error.ts';
 import { type HclDocument, parseHcl } from '../../consul/hcl/parser.ts';
 import { parseJson, readText } from '../options/record-flags.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** A file for `apply`, parsed but not validated. */
 export interface InputFile {
@@ -49,15 +49,12 @@ function filesAt(path: string): readonly string[] {
   try {
     names = readdirSync(path);
   } catch (error) {
-    throw new CommandError(`${path} cannot be read (${errorText(error)})`, exitCodes.usage);
+    throw usageError(`${path} cannot be read (${errorText(error)})`);
   }
   const wanted = names.filter((name) => /^[^.].*\.(json|ya?ml|hcl)$/i.test(name)).sort();
   const files = wanted.map((name) => join(path, name)).filter((file) => !isDirectory(file));
   if (files.length > 0) return files;
-  throw new CommandError(
-    `the directory ${path} has no file that ends with .json, .yaml, .yml or .hcl`,
-    exitCodes.usage,
-  );
+  throw usageError(`the directory ${path} has no file that ends with .json, .yaml, .yml or .hcl`);
 }
 
 function isDirectory(path: string): boolean {
@@ -83,7 +80,7 @@ function parseHclInput(text: string, source: string): HclDocument {
     return parseHcl(text);
   } catch (error) {
     if (!(error instanceof HclError)) throw error;
-    throw new CommandError(`${source} is not valid HCL at ${error.message}`, exitCodes.usage);
+    throw usageError(`${source} is not valid HCL at ${error.message}`);
   }
 }
 
@@ -93,7 +90,7 @@ const yamlAdvice = {
 
 /** No message of the library is shown: they quote the text, in which headers can be secret. */
 function parseYamlInput(text: string, source: string): readonly unknown[] {
-  const invalid = (rest: string) => new CommandError(`${source} is not valid YAML${rest}`, exitCodes.usage);
+  const invalid = (rest: string) => usageError(`${source} is not valid YAML${rest}`);
   return parseAllDocuments(text, yamlOptions).map((document) => {
     // An unknown tag is only a warning, but its value would be lost.
     const [first] = [...document.errors, ...document.warnings];
@@ -139,8 +136,4 @@ export function placesIn({ text }: InputFile): (path: ValuePath) => FileLocation
     const [own, start = 0] = [nodes.at(-1), nodes.findLast(isNode)?.range?.[0]];
     return { line: text.slice(0, start).split('\n').length, written: isScalar(own) ? own.source : undefined };
   };
-}
-
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

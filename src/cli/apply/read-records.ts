@@ -3,11 +3,11 @@
  * of checks, and the data that only Consul's API shows. A registration would remove these parts, and an update keeps them.
  */
 
+import { isObject } from '../../consul/file-definitions.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../model/records.ts';
 import { updatableFields } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
 import { canHaveHiddenParts, changedFields } from './changed-fields.ts';
-import { isObject } from './input-files.ts';
 import type { FileEntry } from './services-file.ts';
 
 const endsWithUuid = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;

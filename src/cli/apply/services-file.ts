@@ -1,12 +1,13 @@
 import { printable } from '../../base/text/printable.ts';
 import { pastedIn } from '../../base/text/yaml-mistakes.ts';
+import { isObject } from '../../consul/file-definitions.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration, RegistrationBody } from '../../model/records.ts';
 import { isName } from '../../model/validation/registration-schemas.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { type FileLocation, type InputFile, isObject, placesIn, type ValuePath } from './input-files.ts';
+import { usageError } from '../terminal/exit-codes.ts';
+import { type FileLocation, type InputFile, placesIn, type ValuePath } from './input-files.ts';
 
 export interface FileEntry {
   /** The registration as it is sent. */
@@ -61,7 +62,7 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
   }
   if (mistakes.length === 0) return entries;
   const lines = linesOf(mistakes, file).join('\n  ');
-  throw new CommandError(`${file.source} has mistakes, so nothing was applied:\n  ${lines}`, exitCodes.usage);
+  throw usageError(`${file.source} has mistakes, so nothing was applied:\n  ${lines}`);
 }
 
 function parseBody(value: unknown, nextId: (name: string) => string): Fields {
@@ -150,7 +151,7 @@ function versionHint({ field }: RegistryError, { written = '' }: FileLocation): 
 
 function parseServices({ documents, source }: InputFile): readonly { value: unknown; path: ValuePath }[] {
   if (documents.every((document) => document === null)) {
-    throw new CommandError(`${source} is empty; write a service into it, such as ${example}`, exitCodes.usage);
+    throw usageError(`${source} is empty; write a service into it, such as ${example}`);
   }
   return documents.flatMap((document, at) => {
     const listed = (values: readonly unknown[], ...keys: string[]) =>
@@ -165,7 +166,7 @@ function parseServices({ documents, source }: InputFile): readonly { value: unkn
       other === undefined
         ? `"services" must be a list of entries such as ${example}`
         : `"${printable(other)}" cannot stand beside "services"; move it into an entry, or remove it`;
-    throw new CommandError(`${source}: ${problem}`, exitCodes.usage);
+    throw usageError(`${source}: ${problem}`);
   });
 }
 

@@ -4,7 +4,7 @@ import type { ManifestClient } from '../../client/index.ts';
 import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
 import { idRefusal, moveWarning } from './default-ids.ts';
 import { copyWarning, hiddenPartsRefusal, updateFor } from './read-records.ts';
@@ -84,7 +84,7 @@ function refusalsOf(entries: readonly FileEntry[], listed: ReadonlyMap<string, I
 function refusingStep(refusals: readonly string[]): Step {
   const refuse = (): never => {
     const lines = ['the files would destroy what they do not mention, so nothing was applied:', ...refusals];
-    throw new CommandError(lines.join('\n  '), exitCodes.usage);
+    throw usageError(lines.join('\n  '));
   };
   return { name: '', id: '', hasHiddenParts: false, predict: refuse, write: refuse };
 }

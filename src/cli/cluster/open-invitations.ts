@@ -1,10 +1,9 @@
-import { json } from 'node:stream/consumers';
 import type { InvitationList, InvitationRecord } from '../../model/access/invitations.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, printable, renderData, renderTable } from '../terminal/output.ts';
 import { maxWaitMs, survey, viewsOf } from './member-views.ts';
-import { callAsOperator, type OperatorFlags } from './operator-call.ts';
+import { askAsOperator, callAsOperator, type OperatorFlags } from './operator-call.ts';
 
 type Row = InvitationRecord & { readonly member: string };
 
@@ -39,7 +38,7 @@ export async function revokeInvitation(id: string, flags: OperatorFlags, io: Com
   // The argument is never quoted in an error, because the user may have pasted the secret invitation itself.
   const listHint = '"chora-manifest member invitations" shows the ids';
   if (!/^[0-9a-f]{12}$/.test(id)) {
-    throw new CommandError('ID must be the 12 characters that name an invitation', exitCodes.usage, listHint);
+    throw usageError('ID must be the 12 characters that name an invitation', listHint);
   }
   const { rows, addresses, gaps } = await collect(flags);
   const url = addresses.get(rows.find((row) => row.id === id)?.member ?? '');
@@ -62,8 +61,10 @@ async function collect(flags: OperatorFlags): Promise<Collected> {
   const gaps = cluster.members.filter(({ id }) => !addresses.has(id)).map(({ id }) => `${id} does not respond`);
   const asking = [...addresses].map(async ([member, url]): Promise<readonly Row[]> => {
     try {
-      const response = await callAsOperator({ ...flags, url }, { method: 'GET', path: '/v1/cluster/invitations' });
-      const list = (await json(response)) as InvitationList;
+      const list = await askAsOperator<InvitationList>(
+        { ...flags, url },
+        { method: 'GET', path: '/v1/cluster/invitations' },
+      );
       // A load balancer can pass two requests to different members.
       if (list.member !== member) throw new Error(`its address led to ${list.member}`);
       return list.invitations.map((invitation) => ({ ...invitation, member }));

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { Command } from 'commander';
+import { json } from 'node:stream/consumers';
 import { adminTokenOf, tokenPrefix } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
@@ -22,6 +22,7 @@ import {
 } from '../options/connection-options.ts';
 import { optionsOfMembers } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 import { viewAsOperator } from './member-views.ts';
 
 /** The time limit until a response begins. A backup can take longer to arrive completely. */
@@ -36,7 +37,7 @@ export type OperatorFlags = AddressFlags & { readonly hasTokenFlag?: boolean };
 /**
  * Adds the connection options of an admin command, which needs the cluster secret or a token with the right `admin`.
  */
-export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
+export function addOperatorOptions(command: CommandWithHelp, needsAddress = () => true): CommandWithHelp {
   command.setOptionValue('isForOperators', true);
   return addAddressOptions(command, needsAddress).hook('preAction', (hooked) => {
     hooked.setOptionValue(
@@ -70,6 +71,15 @@ export async function callAsOperator(
     });
   }
   return calling;
+}
+
+/** Works like `callAsOperator`, and parses the body as JSON. */
+export async function askAsOperator<Body>(
+  flags: OperatorFlags,
+  request: OutgoingRequest,
+  leaving?: string,
+): Promise<Body> {
+  return (await json(await callAsOperator(flags, request, leaving))) as Body;
 }
 
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.

@@ -1,10 +1,14 @@
-import { Argument, type Command } from 'commander';
+import { Argument } from 'commander';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { completionScript, type Shell, shells } from '../terminal/completion-scripts.ts';
-import { exitCodesHelp } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 
 /** @param wholeProgram builds a parser with all commands, because `program` may have loaded only `completion` */
-export function addCompletionCommand(program: Command, io: CommandIo, wholeProgram: () => Promise<Command>): void {
+export function addCompletionCommand(
+  program: CommandWithHelp,
+  io: CommandIo,
+  wholeProgram: () => Promise<CommandWithHelp>,
+): void {
   program
     .command('completion')
     .addArgument(new Argument('<SHELL>', 'your shell').choices(shells))
@@ -12,10 +16,7 @@ export function addCompletionCommand(program: Command, io: CommandIo, wholeProgr
     .description(
       'Prints a script that completes commands, options and their values when you press Tab in bash, zsh or fish.',
     )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   In ~/.bashrc:
   $ eval "$(chora-manifest completion bash)"
 
@@ -24,7 +25,6 @@ Examples:
 
   Once, for fish:
   $ chora-manifest completion fish > ~/.config/fish/completions/chora-manifest.fish
-${exitCodesHelp}`,
-    )
+`)
     .action(async (shell: Shell) => io.write(completionScript(await wholeProgram(), shell)));
 }

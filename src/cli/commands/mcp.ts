@@ -1,25 +1,20 @@
-import type { Command } from 'commander';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
 import { type CommandIo, hint } from '../terminal/command-io.ts';
-import { exitCodesHelp } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 
-export function addMcpCommand(program: Command, io: CommandIo): void {
+export function addMcpCommand(program: CommandWithHelp, io: CommandIo): void {
   addAddressOptions(program.command('mcp'))
     .summary('serve an AI agent over standard input and output')
     .description(
       'Runs an MCP server with which an AI agent finds services by their task. It only reads, and continues at another member when one fails.',
     )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest mcp
   $ chora-manifest mcp --url http://10.0.0.1:8500,http://10.0.0.2:8500
 
 In the configuration of an agent:
   {"mcpServers":{"manifest":{"command":"chora-manifest","args":["mcp"]}}}
-${exitCodesHelp}`,
-    )
+`)
     .action(async (flags: AddressFlags) => {
       const client = await lastingClientFor(flags);
       const { serveAgent } = await import('../../api/mcp/stdio.ts');

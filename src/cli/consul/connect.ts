@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
 import { type ConnectionFlags, readCa, tokenOf } from '../options/connection-options.ts';
 import { parseDurationMs } from '../options/flag-values.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** The part of `agent/self` that tells a caller whose ids it uses, and which address its services get by default. */
 export const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Address: z.string() }) });
@@ -11,14 +11,11 @@ export const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Addr
 export function consulAt(url: string, timeoutMs: number, argument = 'URL'): ConsulApi {
   // The errors quote neither the URL nor the token, because both can be secret.
   if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.canParse(url)) {
-    throw new CommandError(
-      `${argument} must be an address such as ${exampleConsulUrl}, without a password or token`,
-      exitCodes.usage,
-    );
+    throw usageError(`${argument} must be an address such as ${exampleConsulUrl}, without a password or token`);
   }
   const authToken = process.env.CONSUL_HTTP_TOKEN?.trim() || undefined;
   if (/[^!-~]/.test(authToken ?? '')) {
-    throw new CommandError('CONSUL_HTTP_TOKEN must be one word of ASCII characters', exitCodes.usage);
+    throw usageError('CONSUL_HTTP_TOKEN must be one word of ASCII characters');
   }
   return new ConsulApi(
     [url],

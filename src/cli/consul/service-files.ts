@@ -3,6 +3,7 @@ import {
   checkBodyOf,
   definitionKeys,
   hasAny,
+  isObject,
   listIn,
   type Mistake,
   parseObjects,
@@ -18,8 +19,8 @@ import {
   withoutEffect,
 } from '../../consul/file-definitions.ts';
 import type { HclDocument } from '../../consul/hcl/parser.ts';
-import { type InputFile, isObject } from '../apply/input-files.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import type { InputFile } from '../apply/input-files.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** Recognises the configuration files of a Consul agent, and collects their services for `apply`. */
 
@@ -80,8 +81,7 @@ export function servicesInConsulFiles(files: readonly InputFile[]): ConsulFiles 
   for (const { source, documents, hcl } of files) {
     const [document] = documents;
     if (!isObject(document)) continue;
-    const notObjects: Mistake = (problem) =>
-      new CommandError(`${source}: ${problem}. Nothing was applied.`, exitCodes.usage);
+    const notObjects: Mistake = (problem) => usageError(`${source}: ${problem}. Nothing was applied.`);
     if (hcl) refuseWrongBlocks(document, hcl, mistakeInHcl(hcl, source));
     // A JSON file with a top-level name is the body of a request, as people keep it for curl.
     const agent = !hcl && hasAny(document, ['name']) ? { service: document } : document;
@@ -125,6 +125,6 @@ function whyUnattached(serviceId: string): string {
 function mistakeInHcl(hcl: HclDocument, source: string): Mistake {
   return (problem, block) => {
     const place = placeIn(hcl.text, hcl.blocks.get(block)?.position ?? 0);
-    return new CommandError(`${source} has a mistake at ${place}, so nothing was applied: ${problem}`, exitCodes.usage);
+    return usageError(`${source} has a mistake at ${place}, so nothing was applied: ${problem}`);
   };
 }

@@ -11,7 +11,7 @@ import { idRefusal } from '../apply/default-ids.ts';
 import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
 import { validRegistration } from '../options/valid-registration.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import { agentSelf } from './connect.ts';
 import type { FileService } from './service-files.ts';
 
@@ -45,7 +45,7 @@ export async function consulSteps(
     const value = await api.read(`/v1/agent/${path}`, schema);
     if (value !== null) return value;
     const hint = 'set --url to the REST address of a member of this release, and not to a gateway or to Consul';
-    throw new CommandError(`${api.url} cannot take the files of Consul`, exitCodes.usage, hint);
+    throw usageError(`${api.url} cannot take the files of Consul`, hint);
   };
   const { Agent, Address } = (await read('self', agentSelf)).Manifest;
   const shown = { services: await read('services', agentServices), checks: await read('checks', agentChecks) };

@@ -7,7 +7,7 @@ import { DirectoryError, makeDirectory } from '../../storage/make-directory.ts';
 import { format } from '../../storage/member-file.ts';
 import { StorageLockedError } from '../../storage/storage.ts';
 import { directoryHint } from '../serve/start-failure.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { maxMembers, type PlannedMember, planCluster } from './dev-plan.ts';
 
 const noteName = 'cluster.json';
@@ -83,9 +83,8 @@ function checkEarlierData(directory: string, note: string, memberCount: number):
     );
   }
   if (before === memberCount) return;
-  throw new CommandError(
+  throw usageError(
     `the data in ${directory} belongs to a cluster of ${before}, not ${memberCount}`,
-    exitCodes.usage,
     `use --nodes ${before}, delete the data with --fresh, or choose another directory with --data`,
   );
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { backoffMs } from '../../base/backoff.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** How `dev` reaches members that were secured through variables, such as `MANIFEST_SECURE=true`. */
 export interface DevAccess {
@@ -49,7 +49,7 @@ export const restUrlOf = ({ restPort, access }: PlannedMember) => `${access?.sch
 export function parseMemberCount(text: string): number {
   const count = Number(text);
   if (/^\d+$/.test(text) && count >= 1 && count <= maxMembers && count % 2 === 1) return count;
-  throw new CommandError(`--nodes must be 1, 3, 5 or 7, not "${text}"`, exitCodes.usage);
+  throw usageError(`--nodes must be 1, 3, 5 or 7, not "${text}"`);
 }
 
 /**
@@ -60,9 +60,8 @@ export function parseBasePort(text: string, memberCount: number, portsAbove = 0)
   const basePort = Number(text);
   const highestBase = highestPort - portStep * (memberCount - 1) - peersAbove - portsAbove;
   if (/^\d+$/.test(text) && basePort >= 1 && basePort <= highestBase) return basePort;
-  throw new CommandError(
+  throw usageError(
     `--base-port must be from 1 to ${highestBase} for ${memberCount} members${portsAbove > 0 ? ' in each region' : ''}, not "${text}"`,
-    exitCodes.usage,
   );
 }
 

@@ -74,14 +74,7 @@ export class DevProcess<Plan extends PlannedProcess = PlannedProcess> {
     // SIGCONT is sent first, because a suspended process does not handle SIGTERM.
     this.#child?.kill('SIGCONT');
     this.#child?.kill('SIGTERM');
-    if (
-      await within(
-        this.#exited.then(() => true),
-        graceMs,
-        false,
-      )
-    )
-      return false;
+    if (await within(this.#exited, graceMs)) return false;
     this.kill();
     await this.#exited;
     return true;

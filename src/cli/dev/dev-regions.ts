@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import type { MemberOptions } from '../../config/options.ts';
 import { anonymousOf, schemeOf } from '../../config/security.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import { type PlannedMember, type PlannedProcess, planCluster, restUrlOf } from './dev-plan.ts';
 
 const regionNames = ['eu', 'us', 'asia'] as const;
@@ -22,7 +22,7 @@ export interface PlannedRegion {
 export function parseRegionCount(text: string): number {
   const count = Number(text);
   if (/^\d+$/.test(text) && count >= 1 && count <= regionNames.length) return count;
-  throw new CommandError(`--regions must be from 1 to ${regionNames.length}, not "${text}"`, exitCodes.usage);
+  throw usageError(`--regions must be from 1 to ${regionNames.length}, not "${text}"`);
 }
 
 /** Returns how far the ports of the last region are above those of the first region. */
@@ -63,9 +63,8 @@ export function planFollowers(regions: readonly PlannedRegion[]): readonly Plann
 /** @throws CommandError if the members would require TLS or a token, because `dev` gives its syncs no credentials */
 export function refuseSecuredRegions(shared: MemberOptions): void {
   if (schemeOf(shared) === 'http' && anonymousOf(shared) === 'write') return;
-  throw new CommandError(
+  throw usageError(
     '--regions cannot start clusters that require TLS or a token',
-    exitCodes.usage,
     'unset MANIFEST_SECURE and the other variables for TLS and tokens, or connect two secured clusters as docs/regions.md describes',
   );
 }

@@ -4,7 +4,7 @@ import type { MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type { ConnectionFlags } from '../options/connection-options.ts';
 import { nameAndIdOf, parseDurationMs, parseInstanceWords, parseWholeNumber } from '../options/flag-values.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import type { DrainRequest } from './target.ts';
 import type { Patience } from './turn.ts';
 
@@ -42,7 +42,7 @@ export function parsePlan(args: readonly string[], trailing: readonly string[], 
   const subject = parseSubject(args.slice(0, args.length - command.length), flags);
   rejectConflicts(flags, command);
   if (stayUp !== undefined && command.length === 0)
-    throw usage('--stay-up applies to a restart, so it needs a command', separatorHint);
+    throw usageError('--stay-up applies to a restart, so it needs a command', separatorHint);
   return {
     subject,
     stayUpMs: stayUp === undefined ? 0 : parseDurationMs(stayUp, '--stay-up'),
@@ -70,11 +70,11 @@ function parseSubject(words: readonly string[], { node }: DrainFlags): DrainPlan
   const [first, second] = words;
   if (node !== undefined) {
     if (first === undefined) return { node };
-    throw usage(`--node drains all instances of the node, so omit "${words.join(' ')}"`, separatorHint);
+    throw usageError(`--node drains all instances of the node, so omit "${words.join(' ')}"`, separatorHint);
   }
-  if (first === undefined) throw usage("missing required argument 'NAME'");
+  if (first === undefined) throw usageError("missing required argument 'NAME'");
   if (words.length > 2)
-    throw usage(`too many arguments for 'drain'. Expected 2 arguments but got ${words.length}.`, separatorHint);
+    throw usageError(`too many arguments for 'drain'. Expected 2 arguments but got ${words.length}.`, separatorHint);
   const [name, id] = parseInstanceWords(first, second);
   return { name, id };
 }
@@ -83,19 +83,15 @@ function rejectConflicts({ node, minUp, wait, force, weight, undo }: DrainFlags,
   const ofDrain = { '--min-up': minUp, '--wait': wait, '--force': force, 'a command': command[0] };
   const [given] = Object.entries(ofDrain).find(([, value]) => value !== undefined) ?? [];
   if (given && (undo || weight !== undefined))
-    throw usage(`${undo ? '--undo' : '--weight'} drains nothing, so it cannot be combined with ${given}`);
+    throw usageError(`${undo ? '--undo' : '--weight'} drains nothing, so it cannot be combined with ${given}`);
   if (node !== undefined && weight !== undefined)
-    throw usage('--weight applies to one instance, so it cannot be combined with --node');
+    throw usageError('--weight applies to one instance, so it cannot be combined with --node');
   if (force && minUp !== undefined)
-    throw usage('--force ignores every minimum, so it cannot be combined with --min-up');
+    throw usageError('--force ignores every minimum, so it cannot be combined with --min-up');
 }
 
 function changesIn({ weight, undo }: DrainFlags): DrainPlan['changes'] {
   const share = weight === undefined ? {} : { weight: parseWholeNumber(weight, '--weight', 1) };
   if (undo) return { draining: false, ...share };
   return weight === undefined ? { draining: true } : share;
-}
-
-function usage(message: string, hint: string | null = null): CommandError {
-  return new CommandError(message, exitCodes.usage, hint);
 }

@@ -5,6 +5,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import type { DrainGuard, InstanceRecord } from '../../model/records.ts';
 import type { PortQuestion } from './ports.ts';
+import type { Run } from './run.ts';
 
 export type DrainClient = Pick<
   ManifestClient,
@@ -58,11 +59,7 @@ export type ReplacementProof = 'seen' | 'expected' | 'unseen';
 export interface RestartTarget {
   /** How messages name the target, such as `billing/billing-2`. */
   readonly label: string;
-  readonly run: {
-    expectEndIn(durationMs: number): void;
-    renew(): Promise<boolean>;
-    abandon(hasStarted: boolean): Promise<void>;
-  };
+  readonly run: Pick<Run, 'expectEndIn' | 'renew' | 'abandon'>;
   /** The services that have no minimum, as of the last `drain`. */
   readonly unguarded: readonly string[];
   /** What the proof cannot show, as of the last `drain`. */

@@ -3,7 +3,7 @@ import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import type { MemberOptions } from '../../config/member-options.ts';
 import { ownUrlOf } from '../../config/security.ts';
-import { connectionHeading } from '../terminal/help.ts';
+import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
 import { installedFiles } from './installed-files.ts';
 import type { CommandPurpose } from './local-registry.ts';
 
@@ -39,7 +39,7 @@ const writingCommands: readonly string[] = [
   'whoami',
 ];
 
-export function addSecretOptions(command: Command): Command {
+export function addSecretOptions(command: CommandWithHelp): CommandWithHelp {
   const options = [
     new Option(
       '--config <FILE>',

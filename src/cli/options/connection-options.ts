@@ -1,12 +1,11 @@
-import { type Command, Option } from 'commander';
-import { errorText } from '../../base/text/error-text.ts';
+import { Option } from 'commander';
 import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import { ManifestClient } from '../../client/index.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { connectionHeading } from '../terminal/help.ts';
+import { orUsageError } from '../terminal/exit-codes.ts';
+import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
 import { type OutputFormat, outputOption } from '../terminal/output.ts';
 import { addSecretOptions, type MemberCredentials, type MemberFlags, useMemberOptions } from './config-option.ts';
 import { parseDurationMs } from './flag-values.ts';
@@ -27,11 +26,13 @@ export interface ConnectionFlags extends AddressFlags {
   readonly output: OutputFormat;
 }
 
+const urlPrefix = '--url (or MANIFEST_URL): ';
+
 /** @param formats the formats that `--output` accepts; the first format is the default */
 export function addConnectionOptions(
-  command: Command,
+  command: CommandWithHelp,
   formats: readonly OutputFormat[] = ['table', 'json', 'yaml'],
-): Command {
+): CommandWithHelp {
   return addAddressOptions(command)
     .option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s')
     .addOption(outputOption(formats));
@@ -51,18 +52,14 @@ export function caOption(description = 'file with the CA to trust for TLS, as "c
 
 /** @throws CommandError if the file cannot be used */
 export function readCa({ ca, ofMember }: Pick<AddressFlags, 'ca' | 'ofMember'>): CaSource {
-  try {
-    return ca ? readCertificates(ca, '--ca (or MANIFEST_CA_FILE)') : ofMember?.ca;
-  } catch (error) {
-    throw new CommandError(errorText(error), exitCodes.usage);
-  }
+  return ca ? orUsageError('', () => readCertificates(ca, '--ca (or MANIFEST_CA_FILE)')) : ofMember?.ca;
 }
 
 /**
  * Every command that calls a registry gets its address, CA and token from these options.
  * @param needsAddress whether this run of the command calls a registry
  */
-export function addAddressOptions(command: Command, needsAddress = (): boolean => true): Command {
+export function addAddressOptions(command: CommandWithHelp, needsAddress = (): boolean => true): CommandWithHelp {
   const token = new Option(
     '--token <TOKEN>',
     'your token; other users of this machine can see it, so prefer --token-file',
@@ -114,7 +111,8 @@ export function lastingClientFor(flags: AddressFlags & { readonly timeout?: stri
 export function membersIn(flags: AddressFlags): ReadonlyMap<string, RemoteMember> {
   const [url, ca] = [flags.url, readCa(flags)];
   const named = url.split(',').flatMap((address) => address.trim() || []);
-  return withUrl(
+  return orUsageError(
+    urlPrefix,
     () => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each, ca)])),
   );
 }
@@ -168,26 +166,15 @@ async function connect(
   };
   const ca = readCa(flags);
   // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
-  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca, environment: '' }));
-}
-
-function withUrl<Result>(connecting: () => Result): Result {
-  try {
-    return connecting();
-  } catch (error) {
-    throw new CommandError(`--url (or MANIFEST_URL): ${errorText(error)}`, exitCodes.usage);
-  }
+  return orUsageError(urlPrefix, () => new ManifestClient(flags.url, { ...settings, authToken, ca, environment: '' }));
 }
 
 /** @throws CommandError that names `option`, if the file cannot be used */
 export async function loadToken(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
   const { looksLikeSecret, readTokenFile } = await import('../../config/secret-files.ts');
   const name = `${option} ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
-  try {
-    // During a rotation, a member's token file holds two tokens. Both are valid, so the first token is used.
-    const [token = ''] = readTokenFile(file, (problem) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning'));
-    return token;
-  } catch (error) {
-    throw new CommandError(`${name}: ${errorText(error)}`, exitCodes.usage);
-  }
+  const warn = (problem: string) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning');
+  // During a rotation, a member's token file holds two tokens. Both are valid, so the first token is used.
+  const [token = ''] = orUsageError(`${name}: `, () => readTokenFile(file, warn));
+  return token;
 }

@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { withLongNames } from '../../model/environment-names.ts';
 import {
   type FilterParameter,
@@ -8,7 +8,8 @@ import {
 } from '../../model/queries/query-parameters.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 import { collect, once, parsePair, withoutCommas } from './flag-values.ts';
 
 /** The values of the filter options, by flag. */
@@ -30,9 +31,9 @@ const otherMeanings: Readonly<Partial<Record<FilterParameter, string>>> = {
 
 /** @param filters the filters that get an option; by default, all filters do */
 export function addFilterOptions(
-  command: Command,
+  command: CommandWithHelp,
   filters: readonly FilterParameter[] = [...serviceFilters, ...instanceFilters],
-): Command {
+): CommandWithHelp {
   command.optionsGroup(filtersHeading);
   for (const filter of filters) {
     const { option, ...facts } = filterParameters[filter];
@@ -47,7 +48,7 @@ export function addFilterOptions(
 }
 
 /** Adds the options of a command that shows changes. Such a command takes all filters, but not the nearest region. */
-export function addChangeFilterOptions(command: Command): Command {
+export function addChangeFilterOptions(command: CommandWithHelp): CommandWithHelp {
   const others = [...serviceFilters, ...instanceFilters].filter((filter) => filter !== 'datacenter');
   const description = `the region to read instead of the local one: its name, or all (or *) for all regions${otherMeanings.datacenter}`;
   const datacenter = new Option('--datacenter <NAME>', description).argParser(once).helpGroup(filtersHeading);
@@ -60,9 +61,8 @@ export function addChangeFilterOptions(command: Command): Command {
  */
 export function changeFilterFrom(flags: FilterFlags, names: readonly string[]): InstanceFilter {
   if (flags.datacenter !== nearestDatacenter) return filterFrom(flags, names);
-  throw new CommandError(
+  throw usageError(
     '--datacenter nearest cannot select changes, because the nearest region depends on the moment',
-    exitCodes.usage,
     'use --datacenter all for the changes of all regions, or "get NAME --datacenter nearest" for the present choice',
   );
 }
@@ -77,7 +77,7 @@ export function filterFrom(flags: FilterFlags, names: readonly string[] = []): I
   withoutCommas(flags.tag, '--tag');
   // `register --interface` takes TYPE=ADDRESS, so users are likely to try that form in this filter, too.
   if (flags.interface?.includes('=')) {
-    throw new CommandError('--interface takes only the type here, such as REST', exitCodes.usage);
+    throw usageError('--interface takes only the type here, such as REST');
   }
   const values = new Map<string, unknown>(Object.entries(flags));
   const metadata: [string, unknown][] = (flags.metadata ?? []).map((pair) =>
@@ -91,7 +91,7 @@ export function filterFrom(flags: FilterFlags, names: readonly string[] = []): I
     else filter[field] = value;
   }
   if (new Set(metadata.map(([key]) => key)).size < metadata.length) {
-    throw new CommandError('--metadata cannot be repeated for the same key', exitCodes.usage);
+    throw usageError('--metadata cannot be repeated for the same key');
   }
   if (names.length > 0) filter.services = [...(flags.service ?? []), ...names];
   return withLongNames({ ...filter, metadata: Object.fromEntries(metadata) }) as InstanceFilter;

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { durationSecondsOf } from '../../config/duration.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** Collects the values of an option that can be repeated. */
 export function collect(value: string, earlier: readonly string[] = []): readonly string[] {
@@ -25,16 +25,16 @@ export function parseDurationMs(text: string, flag: string, longestMs = 2 ** 31 
   const ms = Math.round(seconds * 1e6) / 1e3;
   if (ms >= 1 && ms <= longestMs) return ms;
   if (ms > longestMs) {
-    throw new CommandError(`${flag} must be at most ${Math.floor(longestMs / dayMs)}d, not "${text}"`, exitCodes.usage);
+    throw usageError(`${flag} must be at most ${Math.floor(longestMs / dayMs)}d, not "${text}"`);
   }
-  throw new CommandError(`${flag} must be a time such as 500ms, 10s, 2m, 3h or 7d, not "${text}"`, exitCodes.usage);
+  throw usageError(`${flag} must be a time such as 500ms, 10s, 2m, 3h or 7d, not "${text}"`);
 }
 
 /** @throws CommandError that names the option */
 export function parseWholeNumber(text: string, flag: string, least: number): number {
   const number = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
   if (number >= least) return number;
-  throw new CommandError(`${flag} must be a whole number, at least ${least}, not "${text}"`, exitCodes.usage);
+  throw usageError(`${flag} must be a whole number, at least ${least}, not "${text}"`);
 }
 
 /**
@@ -44,7 +44,7 @@ export function parseWholeNumber(text: string, flag: string, least: number): num
 export function parsePair(text: string, flag: string, like: string): [string, string] {
   const at = text.indexOf('=');
   if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
-  throw new CommandError(`${flag} must be ${like}, not "${text}"`, exitCodes.usage);
+  throw usageError(`${flag} must be ${like}, not "${text}"`);
 }
 
 /**
@@ -60,7 +60,7 @@ export function parseInstanceWords(first: string, second: string | undefined): [
   const [name, id] = nameAndIdOf(first, second);
   if (id) return [name, id];
   const hint = `run "chora-manifest get ${name}" to see the ids`;
-  throw new CommandError("missing required argument 'ID'", exitCodes.usage, hint);
+  throw usageError("missing required argument 'ID'", hint);
 }
 
 /**
@@ -71,5 +71,5 @@ export function withoutCommas(values: readonly string[] | undefined, flag: strin
   const list = values?.find((value) => value.includes(','));
   if (list === undefined) return values;
   const repeated = list.split(/ *, */).map((value) => `${flag} ${value}`);
-  throw new CommandError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`, exitCodes.usage);
+  throw usageError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`);
 }

@@ -5,7 +5,7 @@ import type { OptionSources } from '../../config/given-options.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
 import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../config/options.ts';
 import { devDirectory, secretFileIn } from '../../config/secret-files.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import type { MemberFlags } from './config-option.ts';
 
 export interface ServeFlags {
@@ -114,6 +114,6 @@ function readWith<T>(
     return read({ flags: givenFlags(flags), environment, configFile: flags.config });
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
-    throw new CommandError(`invalid options:\n  ${error.problems.join('\n  ')}`, exitCodes.usage);
+    throw usageError(`invalid options:\n  ${error.problems.join('\n  ')}`);
   }
 }

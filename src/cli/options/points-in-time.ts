@@ -1,6 +1,6 @@
 import { durationSecondsOf } from '../../config/duration.ts';
 import { isTime } from '../../model/queries/query-parameters.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import { localTime } from '../terminal/output.ts';
 
 /** Help texts and errors show these examples of a point in time. */
@@ -18,7 +18,7 @@ export function parseTimeMs(text: string, flag: string, nowMs: number = Date.now
   const words = text.trim().toLowerCase();
   const ms = words === 'now' ? nowMs : (agoMsOf(words, nowMs) ?? calendarMsOf(words, nowMs));
   if (ms >= 0) return ms;
-  throw new CommandError(`${flag} must be a time such as ${timeExamples}, not "${text}"`, exitCodes.usage);
+  throw usageError(`${flag} must be a time such as ${timeExamples}, not "${text}"`);
 }
 
 function agoMsOf(words: string, nowMs: number): number | null {

@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { mergePatch } from '../../base/merge-patch.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { parseJsonText } from '../../base/text/json-text.ts';
@@ -8,7 +7,8 @@ import { durationSecondsOf } from '../../config/duration.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { checkTypes, isProbed } from '../../model/checks/checks.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { orUsageError, usageError } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 import { withTimesInSeconds } from './file-times.ts';
 import { collect, once, parsePair, withoutCommas } from './flag-values.ts';
 
@@ -42,7 +42,7 @@ export interface RecordFlags extends PropertyFlags {
   readonly candidate?: boolean;
 }
 
-export function addMetadataOptions(command: Command): Command {
+export function addMetadataOptions(command: CommandWithHelp): CommandWithHelp {
   return command
     .optionsGroup('Metadata:')
     .option('--tag <TAG>', 'tag to find it by; can be repeated', collect)
@@ -78,8 +78,7 @@ export function recordFrom(
   if (file !== undefined) {
     return withCheckOptions(mergePatch(readRecord(file, name, io), given) as Record<string, unknown>, flags);
   }
-  if (name === undefined)
-    throw new CommandError('NAME is missing; or use --file for a registration in a JSON file', exitCodes.usage);
+  if (name === undefined) throw usageError('NAME is missing; or use --file for a registration in a JSON file');
   return withCheckOptions({ name, interfaces: {}, ...given }, flags);
 }
 
@@ -89,10 +88,10 @@ function checkFrom(text: string): Record<string, unknown> {
   const type = checkTypes.find((each) => each === given?.toLowerCase());
   if (type === undefined) {
     const message = `--check must be TYPE or TYPE=TARGET, such as tcp or http=/health, not "${text}"`;
-    throw new CommandError(message, exitCodes.usage, `the types are ${checkTypes.join(', ')}`);
+    throw usageError(message, `the types are ${checkTypes.join(', ')}`);
   }
   if (isProbed({ type }) || target === undefined) return compact({ type, target });
-  throw new CommandError('--check ttl has no target; set its time with --unhealthy-after', exitCodes.usage);
+  throw usageError('--check ttl has no target; set its time with --unhealthy-after');
 }
 
 /** Adds the values of the `--check-*` flags to all probed checks, including the checks of a file. */
@@ -110,7 +109,7 @@ function withCheckOptions(record: Record<string, unknown>, flags: RecordFlags): 
   const takesOptions = (check: unknown) => Object(check).type && isProbed(Object(check));
   if (!Array.isArray(checks) || !checks.some(takesOptions)) {
     const flag = `--check-${given.replaceAll('_', '-')}`;
-    throw new CommandError(`${flag} needs a check that is probed, such as --check tcp`, exitCodes.usage);
+    throw usageError(`${flag} needs a check that is probed, such as --check tcp`);
   }
   return { ...record, checks: checks.map((check) => (takesOptions(check) ? { ...check, ...options } : check)) };
 }
@@ -124,7 +123,7 @@ export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
     parsePair(pair, '--interface', 'TYPE=ADDRESS, such as REST=http://10.0.0.7:9000'),
   );
   if (new Set(interfaces.map(([type]) => type)).size < interfaces.length) {
-    throw new CommandError('--interface cannot be repeated for the same type', exitCodes.usage);
+    throw usageError('--interface cannot be repeated for the same type');
   }
   const metadata = {
     ...(flags.metadata === undefined ? {} : metadataFrom(flags.metadata)),
@@ -147,7 +146,7 @@ export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
 /** Parses `--metadata` as a JSON object. KEY=VALUE gets a specific error, because users know that form from `list`. */
 function metadataFrom(text: string): Record<string, unknown> {
   if (/^[\w-]+=/.test(text)) {
-    throw new CommandError(`--metadata must be a JSON object, such as '{"zone": "b"}', not "${text}"`, exitCodes.usage);
+    throw usageError(`--metadata must be a JSON object, such as '{"zone": "b"}', not "${text}"`);
   }
   return parseObject(text, '--metadata');
 }
@@ -161,16 +160,13 @@ function seconds(text: string | undefined, flag: string): number | undefined {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
   const withUnit = durationSecondsOf(text);
   if (withUnit !== null) return withUnit;
-  throw new CommandError(
-    `${flag} must be a number of seconds or a time such as 5s or 2m, not "${text}"`,
-    exitCodes.usage,
-  );
+  throw usageError(`${flag} must be a number of seconds or a time such as 5s or 2m, not "${text}"`);
 }
 
 function probes(text: string | undefined, flag: string): number | undefined {
   if (text === undefined) return undefined;
   if (/^[1-9]\d*$/.test(text)) return Number(text);
-  throw new CommandError(`${flag} must be a number of probes, such as 3, not "${text}"`, exitCodes.usage);
+  throw usageError(`${flag} must be a number of probes, such as 3, not "${text}"`);
 }
 
 /** Returns a copy of the object without the properties whose value is `undefined`. */
@@ -179,10 +175,9 @@ function compact(object: Readonly<Record<string, unknown>>): Record<string, unkn
 }
 
 function readRecord(file: string, name: string | undefined, io: CommandIo): Record<string, unknown> {
-  if (name !== undefined)
-    throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
+  if (name !== undefined) throw usageError('use either NAME or --file: the file contains the name');
   const text = readText(file, `--file ${file}`, io);
-  if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
+  if (text.trim() === '') throw usageError(`--file ${file} is empty; it must be a JSON object`);
   return withTimesInSeconds(parseObject(text, `--file ${file}`));
 }
 
@@ -195,21 +190,18 @@ export function readText(file: string, source: string, io: CommandIo): string {
   try {
     return file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
   } catch (error) {
-    throw new CommandError(`${source} ${errorText(error).replace(/^the file /, '')}`, exitCodes.usage);
+    throw usageError(`${source} ${errorText(error).replace(/^the file /, '')}`);
   }
 }
 
 /** @throws CommandError that names `source` and the position of the syntax error */
 export function parseJson(text: string, source: string): unknown {
-  try {
-    return parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
-  } catch (error) {
-    throw new CommandError(`${source} is ${errorText(error)}`, exitCodes.usage);
-  }
+  const warn = (problem: string) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning');
+  return orUsageError(`${source} is `, () => parseJsonText(text, warn));
 }
 
 function parseObject(text: string, source: string): Record<string, unknown> {
   const value = parseJson(text, source);
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
-  throw new CommandError(`${source} must be a JSON object`, exitCodes.usage);
+  throw usageError(`${source} must be a JSON object`);
 }

@@ -22,7 +22,7 @@ import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-fi
 import { logFolder, snapshotFolder } from '../../storage/folders.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
 import { tryToListen } from './ports.ts';
@@ -46,11 +46,7 @@ function checkLinksIn(directory: string): void {
   const folders = [logFolder, snapshotFolder].map((name) => join(directory, name)).filter(existsSync);
   const inFolders = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
   for (const file of [restoreFileIn(directory), join(directory, memberPath), ...inFolders].filter(existsSync)) {
-    try {
-      withOwnerRights(file, {}, () => {});
-    } catch (error) {
-      throw new CommandError(`${file}: ${(error as Error).message}`, exitCodes.usage);
-    }
+    orUsageError(`${file}: `, () => withOwnerRights(file, {}, () => {}));
   }
 }
 
@@ -85,7 +81,7 @@ export class RestoredMember {
       configFile: this.#config,
     };
     this.#given = gatherOptions(sources, problems);
-    if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+    if (problems.length > 0) throw usageError(`invalid options:\n  ${problems.join('\n  ')}`);
     if (oldDirectory !== null && existsSync(oldDirectory)) checkLinksIn(realpathSync(oldDirectory));
     const besideConfig = this.#config && existsSync(this.#config) ? [dirname(realpathSync(this.#config))] : [];
     for (const { option, name, read } of secretFiles) {
@@ -100,7 +96,7 @@ export class RestoredMember {
         else if (existsSync(file)) withOwnerRights(file, use, () => {});
       } catch (error) {
         const source = given ? asWritten(option, { ...given, text: file }) : `the cluster secret ${file}`;
-        throw new CommandError(`${source}: ${(error as Error).message}`, exitCodes.usage);
+        throw usageError(`${source}: ${(error as Error).message}`);
       }
     }
   }

@@ -26,7 +26,7 @@ import { createLogger } from '../../config/logger.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandEnded, CommandError, exitCodes, orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
 import { isShuttingDown, takeStartNotifier } from './systemd.ts';
 
@@ -58,10 +58,12 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const token = tokenOf(flags, (text) => warn(text));
   const report = { hasToken: token !== undefined };
   const config = await loadConfig(flags).catch((error: unknown) => {
-    throw error instanceof ConfigError ? new CommandError(error.message, exitCodes.usage) : error;
+    throw error instanceof ConfigError ? usageError(error.message) : error;
   });
   const urls = parseUrls(flags, config);
-  const ca = flags.ca ? usable('', () => readCertificates(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
+  const ca = flags.ca
+    ? orUsageError('', () => readCertificates(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)'))
+    : undefined;
   const allowedHosts = parseHostNames(flags);
   const containerAddress = containerAddressOf(flags, config);
   const dataDirectory = flags.dataDir || '.manifest/agent';
@@ -79,9 +81,9 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     throw new CommandEnded(exitCodes.failure);
   }
   if (urls.length === 0 && !(flags.checkRestartOf && hasUrlArgument(flags.checkRestartOf)))
-    throw new CommandError('the agent does not know where the members are', exitCodes.usage, urlHint);
+    throw usageError('the agent does not know where the members are', urlHint);
   if (flags.checkRestartOf !== undefined) {
-    usable('', () => new Inventory().withFiles(config));
+    orUsageError('', () => new Inventory().withFiles(config));
     return;
   }
 
@@ -156,7 +158,7 @@ function loadEnrolledMachine({ tokenFile }: AgentFlags, dataDirectory: string): 
 
 /** A drop-in can name the members in its own `ExecStart`, whose arguments the unit's `ExecReload` does not get. */
 function hasUrlArgument(pid: string): boolean {
-  return usable('--check-restart-of: ', () => readFileSync(`/proc/${pid}/cmdline`, 'utf8')).includes('\0--url');
+  return orUsageError('--check-restart-of: ', () => readFileSync(`/proc/${pid}/cmdline`, 'utf8')).includes('\0--url');
 }
 
 /** @throws ConfigError */
@@ -176,8 +178,7 @@ async function loadConfig({
 function parseUrls({ url = '' }: AgentFlags, config: AgentConfig): readonly string[] {
   const urls = url.split(',').flatMap((each) => each.trim() || []);
   for (const each of urls) {
-    const refuse = (problem: string) =>
-      new CommandError(`--url (or MANIFEST_URL): ${problem}`, exitCodes.usage, urlHint);
+    const refuse = (problem: string) => usageError(`--url (or MANIFEST_URL): ${problem}`, urlHint);
     // Such a URL is not shown, because it can have a password.
     if (/[@?#]/.test(each)) throw refuse('an address must have no user name, password, query or fragment');
     if (!/^https?:\/\/\S+$/i.test(each) || !URL.canParse(each)) throw refuse(`"${each}" is no URL`);
@@ -189,10 +190,12 @@ function parseUrls({ url = '' }: AgentFlags, config: AgentConfig): readonly stri
 function tokenOf({ tokenFile }: AgentFlags, warn: (text: string) => void): (() => string) | undefined {
   if (tokenFile) {
     const prefix = '--token-file (or MANIFEST_AUTH_TOKEN_FILE): ';
-    return usable(prefix, () => followTokenFile(tokenFile, systemFacilities, (problem) => warn(prefix + problem)));
+    return orUsageError(prefix, () =>
+      followTokenFile(tokenFile, systemFacilities, (problem) => warn(prefix + problem)),
+    );
   }
   const given = process.env.MANIFEST_AUTH_TOKEN?.trim();
-  const token = given && usable('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));
+  const token = given && orUsageError('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));
   const problem = token && literalProblem(token);
   if (problem) warn(`MANIFEST_AUTH_TOKEN: ${problem}`);
   return token ? () => token : undefined;
@@ -205,17 +208,17 @@ function parseContainers({
   if (containers) {
     const open = () => new SocketEngine(containers, { readsVariables });
     return {
-      engine: usable('--containers (or MANIFEST_AGENT_CONTAINERS): ', open),
+      engine: orUsageError('--containers (or MANIFEST_AGENT_CONTAINERS): ', open),
       readsVariables,
       ports: systemPorts,
     };
   }
-  if (readsVariables) throw new CommandError('--container-variables needs --containers SOCKET', exitCodes.usage);
+  if (readsVariables) throw usageError('--container-variables needs --containers SOCKET');
   return undefined;
 }
 
 function containerAddressOf({ serveContainers }: AgentFlags, config: AgentConfig): string | undefined {
-  if (serveContainers) usable('--serve-containers: ', () => checkContainerAddress(serveContainers, config));
+  if (serveContainers) orUsageError('--serve-containers: ', () => checkContainerAddress(serveContainers, config));
   return serveContainers;
 }
 
@@ -223,13 +226,5 @@ function parseHostNames({ allowedHosts }: AgentFlags): readonly string[] {
   const names = allowedHosts.split(',').flatMap((name) => name.trim().toLowerCase() || []);
   const wrong = names.find((name) => !/^[a-z0-9._-]+$/.test(name));
   if (wrong === undefined) return names;
-  throw new CommandError(`--allowed-hosts: "${wrong}" must be a host name without scheme and port`, exitCodes.usage);
-}
-
-function usable<T>(prefix: string, read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    throw new CommandError(prefix + errorText(error), exitCodes.usage);
-  }
+  throw usageError(`--allowed-hosts: "${wrong}" must be a host name without scheme and port`);
 }

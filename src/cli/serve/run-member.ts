@@ -16,7 +16,7 @@ import { invitationFileIn } from '../../server/member-files.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
 import { isOpenToOthers, makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandError, usageError } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
 import { servingOptionsFrom } from './client-token.ts';
 import { judgeHosts } from './listening-hosts.ts';
@@ -70,12 +70,8 @@ export async function runMember(
   const failure = ended instanceof Error ? new CommandError(`this member failed: ${ended.message}`) : null;
   if (!failure) logger.info({ reason: ended }, 'stopping; a second signal ends the process at once');
   const stopping = starting.then((member) => member.stop());
-  const inTime = await within(
-    // After a failure, an error from closing the storage is ignored. It only matters that no file operation is pending.
-    (failure ? stopping.catch(() => {}) : stopping).then(() => true),
-    options.shutdownGraceMs,
-    false,
-  );
+  // After a failure, an error from closing the storage is ignored. It only matters that no file operation is pending.
+  const inTime = await within(failure ? stopping.catch(() => {}) : stopping, options.shutdownGraceMs);
   if (!inTime) {
     const reason = `not stopped within shutdown-grace-ms (${options.shutdownGraceMs} ms)`;
     endAtOnce(`${failure ? `${failure.message}; ` : ''}ended at once: ${reason}`);
@@ -122,9 +118,8 @@ function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
   const sources = { flags: givenFlags(flags), environment: process.env, configFile: file };
   const given = gatherOptions(sources, []).get('data-dir');
   if (given?.form !== 'file' || (existsSync(given.text) && realpathSync(given.text) === directory)) return;
-  throw new CommandError(
+  throw usageError(
     `${file} is in the data directory ${directory}, but its "data-dir" is ${given.text}`,
-    exitCodes.usage,
     'if you moved or copied the directory, correct "data-dir" and "auth-token-file" in this file',
   );
 }

@@ -7,8 +7,9 @@ import { type ListeningPort, noSuchAddress, portsForbidden, portsInUse } from '.
 /** Converts an error during the start of a server into a message with a hint how to fix the problem. */
 export function explainStartFailure(error: unknown, ports: readonly ListeningPort[], host: string): CommandError {
   const message = errorText(error);
-  const code = /\b(EADDRINUSE|EACCES|EADDRNOTAVAIL)\b/.exec(`${codeOf(error)} ${message}`)?.[1];
-  const listening = ports.find(({ port }) => port === portOf(error) || new RegExp(`:${port}\\b`).test(message));
+  const system: { code?: unknown; port?: unknown } = Object(error);
+  const code = /\b(EADDRINUSE|EACCES|EADDRNOTAVAIL)\b/.exec(`${system.code} ${message}`)?.[1];
+  const listening = ports.find(({ port }) => port === Number(system.port) || new RegExp(`:${port}\\b`).test(message));
   const fail = (text: string, hint: string | null) => new CommandError(text, exitCodes.failure, hint);
   if (code === 'EADDRINUSE' && listening) return portsInUse([listening]);
   if (code === 'EACCES' && listening) return portsForbidden([listening]);
@@ -24,12 +25,4 @@ export function explainStartFailure(error: unknown, ports: readonly ListeningPor
 export function directoryHint({ closedFolder }: DirectoryError, option: string): string {
   if (closedFolder === null) return `choose another directory with ${option}`;
   return `give the user of this process the execute permission (x) on ${closedFolder}`;
-}
-
-function codeOf(error: unknown): string {
-  return typeof error === 'object' && error !== null && 'code' in error ? String(error.code) : '';
-}
-
-function portOf(error: unknown): number | null {
-  return typeof error === 'object' && error !== null && 'port' in error ? Number(error.port) : null;
 }

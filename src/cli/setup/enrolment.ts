@@ -6,7 +6,7 @@ import { hashOf, pinOf } from '../../api/access/secrets.ts';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
 import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../model/access/node-invitations.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 
 export { newToken as newHostToken } from '../../api/access/secrets.ts';
 
@@ -42,14 +42,10 @@ export function isHostInvitation(text: string): boolean {
  */
 export async function enrol({ address, invitation, node, token }: HostEnrolment): Promise<EnrolledHost> {
   const [, pin, secret] = invitationPattern.exec(invitation.trim()) ?? [];
-  if (!pin || !secret) throw new CommandError('the invitation is damaged', exitCodes.usage, 'copy all of it again');
+  if (!pin || !secret) throw usageError('the invitation is damaged', 'copy all of it again');
   const given = `${pin === withoutPin.plaintext ? 'http' : 'https'}://${address.replace(/^https?:\/\//i, '')}`;
   if (!URL.canParse(given)) {
-    throw new CommandError(
-      'the address is not valid',
-      exitCodes.usage,
-      'give the REST port of a member, such as 10.0.0.1:8500',
-    );
+    throw usageError('the address is not valid', 'give the REST port of a member, such as 10.0.0.1:8500');
   }
   const url = new URL(given).origin;
   try {

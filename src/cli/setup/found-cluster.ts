@@ -10,7 +10,7 @@ import type { JoinFlags } from '../serve/invited-member.ts';
 import { lostData, planFileIn } from '../serve/lost-data.ts';
 import { checkPorts, portsOf } from '../serve/ports.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 import { InstalledMember } from './installed-member.ts';
 import { invitationFileNote } from './invitation-note.ts';
 import { moveMember } from './move-member.ts';
@@ -46,11 +46,7 @@ export async function foundCluster(flags: JoinFlags, members: number | undefined
     await moveMember(member, flags, io);
     savePlan(plan);
   } else if (flags.peerAddress) {
-    throw new CommandError(
-      '--peer-address is only for an invited member',
-      exitCodes.usage,
-      'use --host or --peer-host',
-    );
+    throw usageError('--peer-address is only for an invited member', 'use --host or --peer-host');
   } else if (earlier && existsSync(config)) {
     member.store(flags, existsSync(join(dataDir, memberPath)));
     savePlan(plan);

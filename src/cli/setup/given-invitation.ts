@@ -1,8 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
 import { isHostAndPort } from '../../config/option-schemas.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { isInvitation } from '../../transport/tls/invitations.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { isHostInvitation } from './enrolment.ts';
 
 export interface GivenInvitation {
@@ -18,26 +17,25 @@ const isComplete = (word: string): boolean => isInvitation(word) || isHostInvita
  * @throws CommandError
  */
 export function givenInvitation(args: readonly string[], file: string | undefined): GivenInvitation {
-  const refuse = (problem: string, hint: string) => new CommandError(problem, exitCodes.usage, hint);
   const copyAgain = 'copy the whole printed command again';
   if (args.length > (file === undefined ? 2 : 1)) {
-    throw refuse('there are too many arguments', 'give one address, and either the invitation or --invitation-file');
+    throw usageError(
+      'there are too many arguments',
+      'give one address, and either the invitation or --invitation-file',
+    );
   }
-  const words = file === undefined ? args.map((word) => word.trim()) : readWords(file);
+  const words =
+    file === undefined ? args.map((word) => word.trim()) : orUsageError('--invitation-file: ', () => readWords(file));
   const [invitation, ...others] = new Set(words.filter(isComplete));
   const source = file === undefined ? 'the command' : 'the file';
-  if (invitation === undefined) throw refuse(`${source} has no complete invitation`, copyAgain);
-  if (others.length > 0) throw refuse(`${source} has several invitations`, 'keep only the one for this machine');
+  if (invitation === undefined) throw usageError(`${source} has no complete invitation`, copyAgain);
+  if (others.length > 0) throw usageError(`${source} has several invitations`, 'keep only the one for this machine');
   const address = args[0] ?? words[words.indexOf(invitation) - 1] ?? '';
-  if (!isHostAndPort(address)) throw refuse('the HOST:PORT of a member must come before the invitation', copyAgain);
+  if (!isHostAndPort(address)) throw usageError('the HOST:PORT of a member must come before the invitation', copyAgain);
   return { address, invitation };
 }
 
 function readWords(file: string): readonly string[] {
-  try {
-    if (/m[jn]t_[\w.-]{40}/.test(file)) throw new Error('give the name of a file, not the invitation itself');
-    return readSavedFile(file).split(/[\s'"]+/);
-  } catch (error) {
-    throw new CommandError(`--invitation-file: ${errorText(error)}`, exitCodes.usage);
-  }
+  if (/m[jn]t_[\w.-]{40}/.test(file)) throw new Error('give the name of a file, not the invitation itself');
+  return readSavedFile(file).split(/[\s'"]+/);
 }

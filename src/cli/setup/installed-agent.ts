@@ -1,13 +1,12 @@
 import { chmodSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
-import { callAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
+import { askAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { enrol, newHostToken } from './enrolment.ts';
@@ -158,8 +157,7 @@ export class InstalledAgent {
 
   /** Asks the members for the rights of the agent's token. */
   async identity(url = this.url): Promise<IdentityRecord> {
-    const response = await callAsOperator({ ...this.#connection, url }, { method: 'GET', path: '/v1/whoami' });
-    return (await json(response)) as IdentityRecord;
+    return askAsOperator<IdentityRecord>({ ...this.#connection, url }, { method: 'GET', path: '/v1/whoami' });
   }
 
   /** Returns a client that calls the members as the agent does. */

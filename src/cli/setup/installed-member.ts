@@ -3,12 +3,11 @@ import { dirname, join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { OutgoingRequest } from '../../client/rest/requests.ts';
-import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { readGuardedFile } from '../../config/saved-file.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
-import { anonymousOf, schemeOf } from '../../config/security.ts';
+import { anonymousOf, ownUrlOf, schemeOf } from '../../config/security.ts';
 import { has } from '../../model/advice/findings.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { movingAway, optionsFileIn } from '../../server/member-files.ts';
@@ -20,7 +19,7 @@ import { needsToken } from '../options/member-token.ts';
 import { type OptionsFile, pathFlags } from '../serve/invited-member.ts';
 import { setupMarkBeside } from '../serve/lost-data.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { commandLine, entriesOf, makePublicDirectory, SystemService } from './service.ts';
 
 /** The member of this machine. Its configuration belongs to root, because root's commands act on what it says. */
@@ -102,9 +101,8 @@ export class InstalledMember implements OptionsFile {
       .filter(([name, value]) => String(stored[name]) !== value);
     if (changes.length === 0) return;
     if (isFinal) {
-      throw new CommandError(
+      throw usageError(
         `this member is already set up, with another value of ${changes.map(([name]) => `--${name}`).join(', ')}`,
-        exitCodes.usage,
         `to change an option, edit ${file}, and restart the member. For its address, see "Move a member" in docs/members.md`,
       );
     }
@@ -166,9 +164,8 @@ export class InstalledMember implements OptionsFile {
   /** Sends a request to this member as its admin. */
   async call<T>(request: OutgoingRequest): Promise<T> {
     const { options, config } = this;
-    const address = addressOf(isEveryInterface(options.host) ? 'localhost' : options.host, options.restPort);
     // An operator's own certificate usually has only the name that the member advertises.
-    const url = options.tlsCert ? options.restAddress : `${schemeOf(options)}://${address}`;
+    const url = options.tlsCert ? options.restAddress : ownUrlOf(options);
     const ofMember = { ca: authoritiesWith(options.clusterSecrets ?? []), token: undefined, isForWrites: false };
     const response = await callAsOperator({ url, config, ofMember }, request);
     return (request.method === 'DELETE' ? undefined : await json(response)) as T;

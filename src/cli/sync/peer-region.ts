@@ -1,6 +1,5 @@
 /** This file connects `sync manifest` to its peer region, and checks that it may follow that region. */
 
-import { errorText } from '../../base/text/error-text.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import { datacenterKeywords } from '../../model/regions/datacenters.ts';
@@ -9,7 +8,7 @@ import { sourceName } from '../../model/validation/source-requests.ts';
 import { regionText } from '../../sync/regions/region-errors.ts';
 import { regionTransport } from '../../sync/regions/region-transport.ts';
 import { loadToken } from '../options/connection-options.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 
 export interface PeerRegionFlags {
   readonly fromCa?: string;
@@ -30,39 +29,31 @@ export async function connectToRegion(urls: string, flags: PeerRegionFlags, time
     latest = await readToken().catch(() => latest);
     return latest;
   };
-  const ca = asUsageError('', () => (fromCa === undefined ? undefined : readCertificates(fromCa, '--from-ca')));
+  const ca = orUsageError('', () => (fromCa === undefined ? undefined : readCertificates(fromCa, '--from-ca')));
   const addresses = urls.split(',').flatMap((address) => address.trim() || []);
   const settings = { authToken, ca, timeoutMs, discover: false };
-  return asUsageError('URLS: ', () => new RegistryCalls(regionTransport, addresses, settings));
-}
-
-function asUsageError<Result>(prefix: string, work: () => Result): Result {
-  try {
-    return work();
-  } catch (error) {
-    throw new CommandError(prefix + errorText(error), exitCodes.usage);
-  }
+  return orUsageError('URLS: ', () => new RegistryCalls(regionTransport, addresses, settings));
 }
 
 /** @throws CommandError if the name of the peer region cannot be the name of its source */
 export function deriveSourceName({ datacenter }: ClusterStatus): string {
   if (datacenter === undefined) {
     const message = 'the peer region runs an older release, which does not report its name';
-    throw new CommandError(message, exitCodes.usage, 'name the region with --source, such as --source us');
+    throw usageError(message, 'name the region with --source, such as --source us');
   }
   if (sourceName.safeParse(datacenter).success && !datacenterKeywords.includes(datacenter)) return datacenter;
   const message = `the name of the peer region, "${regionText(datacenter, 64)}", cannot be the name of a source`;
-  throw new CommandError(message, exitCodes.usage, 'choose another name with --source, such as --source us');
+  throw usageError(message, 'choose another name with --source, such as --source us');
 }
 
 /** @throws CommandError if the local cluster must not follow the peer region */
 export function checkRegions(local: ClusterStatus, region: ClusterStatus): void {
   if (local.cluster_identity !== null && local.cluster_identity === region.cluster_identity) {
     const hint = 'URLS must name members of the other region, and --url members of the region that gets the copies';
-    throw new CommandError('a cluster cannot follow itself', exitCodes.usage, hint);
+    throw usageError('a cluster cannot follow itself', hint);
   }
   if (region.datacenter !== undefined && region.datacenter === local.datacenter) {
     const hint = 'start the members of each region with its own --datacenter, such as eu and us';
-    throw new CommandError(`both regions have the name "${regionText(region.datacenter, 64)}"`, exitCodes.usage, hint);
+    throw usageError(`both regions have the name "${regionText(region.datacenter, 64)}"`, hint);
   }
 }

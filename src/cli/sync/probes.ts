@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { errorText } from '../../base/text/error-text.ts';
 import type { SourceHolderEvent } from '../../sync/holder/source-holder.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /**
  * Answers `/livez` and `/readyz` for a sync. The sync is ready once it has filled its source or become a standby, because
@@ -20,7 +20,7 @@ export class ProbeServer {
   static async listen(port: number): Promise<ProbeServer> {
     const probes = new ProbeServer();
     await once(probes.#server.listen(port), 'listening').catch((error: unknown) => {
-      throw new CommandError(`cannot listen on --probe-port ${port}: ${errorText(error)}`, exitCodes.usage);
+      throw usageError(`cannot listen on --probe-port ${port}: ${errorText(error)}`);
     });
     return probes;
   }

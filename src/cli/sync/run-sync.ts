@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import type { Logger } from 'pino';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
@@ -15,7 +15,8 @@ import { SyncRunner, type SyncSettings } from '../../sync/sync-runner.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
 import { once, parseDurationMs } from '../options/flag-values.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { usageError } from '../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 import { exitWithParentFlag, parentEnded, watchStopSignals } from '../terminal/stop-signals.ts';
 import { ProbeServer } from './probes.ts';
 
@@ -53,7 +54,10 @@ export interface SyncDefaults {
   readonly unknownAfter?: string;
 }
 
-export function addSyncOptions(command: Command, { sourceHelp, unknownAfter }: SyncDefaults = {}): Command {
+export function addSyncOptions(
+  command: CommandWithHelp,
+  { sourceHelp, unknownAfter }: SyncDefaults = {},
+): CommandWithHelp {
   const { takeover_after, unknown_after, remove_after } = defaultSourceTimes;
   const source = new Option(
     '--source <NAME>',
@@ -121,7 +125,7 @@ function checkedSettings(flags: SyncFlags, kind: string): SyncSettings {
     return settings;
   } catch (error) {
     const message = errorText(error).replace(/^name\b/, '--source');
-    throw new CommandError(message.replaceAll(/(\w+)_after\b/g, '--$1-after'), exitCodes.usage);
+    throw usageError(message.replaceAll(/(\w+)_after\b/g, '--$1-after'));
   }
 }
 
@@ -129,7 +133,7 @@ function parseTimes(flags: SyncFlags): SourceTimes {
   const secondsOf = (text: string, flag: string) => {
     const seconds = parseDurationMs(text, flag, yearMs) / 1_000;
     if (Number.isInteger(seconds)) return seconds;
-    throw new CommandError(`${flag} must be whole seconds, not "${text}"`, exitCodes.usage);
+    throw usageError(`${flag} must be whole seconds, not "${text}"`);
   };
   return {
     takeover_after: secondsOf(flags.takeoverAfter, '--takeover-after'),

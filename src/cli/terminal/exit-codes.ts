@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { isForeign, isUntrusted } from '../../client/calls/call-errors.ts';
 import type { RegistryError } from '../../model/errors.ts';
@@ -59,6 +60,20 @@ export class CommandError extends Error {
     super(message);
     this.exitCode = exitCode;
     this.hint = hint;
+  }
+}
+
+/** Returns the error for an invalid option, argument or input. */
+export function usageError(message: string, hint: string | null = null): CommandError {
+  return new CommandError(message, exitCodes.usage, hint);
+}
+
+/** Runs `work`, and turns its failure into a usage error whose message begins with `prefix`. */
+export function orUsageError<Result>(prefix: string, work: () => Result): Result {
+  try {
+    return work();
+  } catch (error) {
+    throw usageError(prefix + errorText(error));
   }
 }
 

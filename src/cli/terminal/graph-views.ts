@@ -46,11 +46,11 @@ function limitedTo(graph: DependencyGraph, inside: ReadonlySet<string>): Depende
  */
 export function renderTree(graph: DependencyGraph, root: string | null, direction: Direction, colour: boolean): string {
   const next = neighbours(graph, direction);
-  const status = statusOf(graph);
+  const nodes = new Map(nodesOf(graph));
   const shown = new Set<string>();
   const lines: string[] = [];
   const label = (name: string, more: string) => {
-    const health = status(name);
+    const health = nodes.get(name) ?? { status: 'missing' };
     return `${printable(name)} ${paint(printable(stateText(health)), colourOfState(health), colour)}${paint(more, 'dim', colour)}`;
   };
   // The traversal uses an explicit stack, because recursion would overflow on a long chain of dependencies.
@@ -159,11 +159,6 @@ function nodesOf(graph: DependencyGraph): readonly (readonly [string, Judged])[]
     ...graph.services.map((service) => [service.name, service] as const),
     ...graph.missing.map(({ name, verdict }) => [name, { status: 'missing', verdict }] as const),
   ];
-}
-
-function statusOf(graph: DependencyGraph): (name: string) => Judged {
-  const known = new Map(nodesOf(graph));
-  return (name) => known.get(name) ?? { status: 'missing' };
 }
 
 function neighbours({ edges }: DependencyGraph, direction: Direction): Map<string, string[]> {

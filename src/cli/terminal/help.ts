@@ -4,6 +4,7 @@
  */
 
 import { type AddHelpTextContext, type AddHelpTextPosition, Command, Help, type Option } from 'commander';
+import { exitCodesHelp } from './exit-codes.ts';
 
 export const helpWidth = 80;
 
@@ -17,7 +18,7 @@ const continuationIndent = ' '.repeat(6);
 
 /** A command whose help, and the help of all its subcommands, follows the layout of this file. */
 export class CommandWithHelp extends Command {
-  override createCommand(name?: string): Command {
+  override createCommand(name?: string): CommandWithHelp {
     return new CommandWithHelp(name);
   }
 
@@ -27,6 +28,14 @@ export class CommandWithHelp extends Command {
 
   override addHelpText(position: AddHelpTextPosition, text: string | ((context: AddHelpTextContext) => string)): this {
     return super.addHelpText(position, (context) => fitText(typeof text === 'string' ? text : text(context)));
+  }
+
+  /**
+   * Ends the help with examples, and with a reference to the exit codes.
+   * @param text begins and ends with a line break. Notes can follow the examples
+   */
+  addExamples(text: string): this {
+    return this.addHelpText('after', `\nExamples:${text}${exitCodesHelp}`);
   }
 }
 

@@ -66,14 +66,14 @@ export function endAtOnce(reason: string): void {
   process.kill(process.pid, 'SIGKILL');
 }
 
-/** Returns the result of `work`, or the value `late` if `work` takes longer than `delayMs`. */
-export async function within<T, L>(work: Promise<T>, delayMs: number, late: L): Promise<T | L> {
+/** Waits at most `delayMs` for `work`, and returns whether it has ended in that time. */
+export async function within(work: Promise<unknown>, delayMs: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<L>((resolve) => {
-    timer = setTimeout(() => resolve(late), delayMs);
+  const timeout = new Promise<boolean>((resolve) => {
+    timer = setTimeout(() => resolve(false), delayMs);
   });
   try {
-    return await Promise.race([work, timeout]);
+    return await Promise.race([work.then(() => true), timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -33,6 +33,10 @@ const keyPrefixes = z
   .max(maxPatterns)
   .optional();
 
+/** Accepts a text that fits `schema` when its placeholders are filled in. */
+const template = (schema: z.ZodType, message: string) =>
+  z.string().refine((text) => schema.safeParse(text.replace(placeholder, 'x')).success, message);
+
 /**
  * A new field must be optional and have no default. Members of different releases compare and inherit the normal form,
  * so the normal form of an existing configuration must not change.
@@ -52,38 +56,16 @@ const fields = z.strictObject({
       (claims) => Object.keys(claims).length > 0,
       'name at least one claim, such as {"sub": "system:serviceaccount:prod:{name}"}',
     ),
-  write: z
-    .array(
-      z
-        .string()
-        .refine(
-          (text) => namePattern.safeParse(text.replace(placeholder, 'x')).success,
-          'use the name of a service with at most one *, such as "{name}"',
-        ),
-    )
-    .default([]),
+  write: z.array(template(namePattern, 'use the name of a service with at most one *, such as "{name}"')).default([]),
   environments: z
     .array(environmentName)
     .min(1, 'name at least one environment, or omit the field to allow all')
     .optional(),
-  node: z
-    .string()
-    .refine(
-      (text) => nodeNames.pattern.test(text.replace(placeholder, 'x')),
-      'use the name of one node, such as "{name}"',
-    )
-    .optional(),
+  node: template(z.string().regex(nodeNames.pattern), 'use the name of one node, such as "{name}"').optional(),
   'read-keys': keyPrefixes,
   'write-keys': keyPrefixes,
   sources: z
-    .array(
-      z
-        .string()
-        .refine(
-          (text) => sourcePattern.safeParse(text.replace(placeholder, 'x')).success,
-          'use the name of a source with at most one *, such as "prod-a"',
-        ),
-    )
+    .array(template(sourcePattern, 'use the name of a source with at most one *, such as "prod-a"'))
     .max(maxPatterns)
     .optional(),
   backup: z.boolean().optional(),
@@ -130,12 +112,8 @@ function* problemsOfClaims(rule: JwtIssuer): Generator<Problem> {
   const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
   for (const field of ['write', 'read-keys', 'write-keys', 'sources', 'node'] as const) {
-    if (
-      [rule[field] ?? []]
-        .flat()
-        .flatMap(placeholdersIn)
-        .some((each) => !captured.includes(each))
-    ) {
+    const used = [rule[field] ?? []].flat().flatMap(placeholdersIn);
+    if (used.some((each) => !captured.includes(each))) {
       yield [[field], 'each {placeholder} must be in one of the claims'];
     }
   }

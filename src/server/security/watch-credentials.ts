@@ -18,13 +18,12 @@ export function watchCredentials(
   cluster: LocalCluster,
   metrics: PrometheusMetrics,
 ): void {
+  const issuersWhere = (isAffected: (state: IssuerState) => boolean | undefined) =>
+    (issuers?.states() ?? []).filter(isAffected).map(({ issuer }) => issuer);
   // An issuer has no problem until the first attempt to load its keys has ended.
-  const issuersWithoutKeys = () =>
-    (issuers?.states() ?? []).flatMap(({ issuer, hasKeys, problem }) => (hasKeys || problem === null ? [] : issuer));
+  const issuersWithoutKeys = () => issuersWhere(({ hasKeys, problem }) => !hasKeys && problem !== null);
   cluster.credentialFindings = () => {
     const failing = issuersWithoutKeys();
-    const issuersWhere = (isAffected: (state: IssuerState) => boolean | undefined) =>
-      (issuers?.states() ?? []).filter(isAffected).map(({ issuer }) => issuer);
     // An issuer that is down needs no change of the settings, and its known keys keep working.
     const outdated = issuersWhere(({ hasKeys, isDown, problem }) => hasKeys && !isDown && problem !== null);
     const withoutSecret = issuersWhere(({ lacksSecret }) => lacksSecret);

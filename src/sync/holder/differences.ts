@@ -8,6 +8,7 @@ import {
   type SourceInstance,
 } from '../../model/sources/sources.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { sortedJson } from '../../model/validation/json-values.ts';
 import { keyOf, type WantedInstance, type WantedState } from './wanted-state.ts';
 
 export type RefusedInstance = SourceChangeResult['refused'][number];
@@ -261,11 +262,4 @@ function provesEqual(record: InstanceRecord, instance: SourceInstance): boolean 
     sortedJson([version, interfaces, metadata, status, warning]) ===
     sortedJson([record.version, record.interfaces, record.metadata, record.status, record.warning ?? false])
   );
-}
-
-function sortedJson(value: unknown): string {
-  return JSON.stringify(value, (_key, each: unknown) => {
-    if (typeof each !== 'object' || each === null || Array.isArray(each)) return each;
-    return Object.fromEntries(Object.entries(each).sort(([a], [b]) => (a < b ? -1 : 1)));
-  });
 }

@@ -1,11 +1,10 @@
-import { json } from 'node:stream/consumers';
-import type { Command } from 'commander';
 import type { AuditEntry, AuditPage } from '../../../model/access/audit.ts';
-import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, askAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 
 interface AuditFlags extends OperatorFlags {
@@ -31,7 +30,7 @@ const columns: readonly Column<AuditEntry>[] = [
   },
 ];
 
-export function addAuditCommand(program: Command, io: CommandIo): void {
+export function addAuditCommand(program: CommandWithHelp, io: CommandIo): void {
   addOperatorOptions(program.command('audit'))
     .summary('show who used or tried admin operations')
     .description(
@@ -41,16 +40,12 @@ export function addAuditCommand(program: Command, io: CommandIo): void {
     .option('--since <TIME>', `show only entries from this time on, such as ${timeExamples}`)
     .option('--limit <COUNT>', 'show at most this many entries', '100')
     .addOption(outputOption(['table', 'json', 'yaml']))
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest audit --cluster-secret-file cluster-secret
   $ chora-manifest audit --since 24h --limit 5000 --output json --cluster-secret-file cluster-secret
 
 "chora-manifest history" shows who changed an instance.
-${exitCodesHelp}`,
-    )
+`)
     .action(async (flags: AuditFlags) => {
       const { entries, next } = await latestEntries(flags);
       io.write((await renderData(entries, flags.output)) ?? `${renderTable(columns, entries, io.colour)}\n`);
@@ -67,8 +62,9 @@ async function latestEntries(flags: AuditFlags): Promise<AuditPage> {
   do {
     const query = new URLSearchParams({ ...since, limit: String(Math.min(maxPerPage, limit - entries.length)) });
     if (next !== undefined) query.set('before', String(next));
-    const response = await callAsOperator(flags, { method: 'GET', path: '/v1/audit', query }).catch(explainNotFound);
-    const page = (await json(response)) as AuditPage;
+    const page = await askAsOperator<AuditPage>(flags, { method: 'GET', path: '/v1/audit', query }).catch(
+      explainNotFound,
+    );
     entries.push(...page.entries);
     next = page.next;
   } while (next !== undefined && entries.length < limit);

@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
 import { clientAuthorities } from '../../../transport/tls/client-certificates.ts';
 import { addSecretOptions, type MemberFlags } from '../../options/config-option.ts';
 import { optionsOfMembers } from '../../options/member-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 
-export function addCaCommand(program: Command, io: CommandIo): void {
+export function addCaCommand(program: CommandWithHelp, io: CommandIo): void {
   addSecretOptions(program.command('ca'))
     .summary('print the CA that clients need for TLS')
     .description(
@@ -13,17 +13,13 @@ export function addCaCommand(program: Command, io: CommandIo): void {
         'no member has to run. The certificate is public: you can give it to any client. Import it only into a separate ' +
         'browser profile, because anybody who has the cluster secret can pose as any website to a browser that trusts this CA.',
     )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest ca --cluster-secret-file cluster-secret > ca.pem
   $ chora-manifest list --url https://10.0.0.1:8500 --ca ca.pem
-${exitCodesHelp}`,
-    )
+`)
     .action(async (flags: MemberFlags) => {
       const secrets = optionsOfMembers(flags).find(({ clusterSecrets }) => clusterSecrets)?.clusterSecrets;
-      if (!secrets) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
+      if (!secrets) throw usageError('no cluster secret was found', 'add --cluster-secret-file');
       const { signDeterministically } = await import('../../../transport/tls/deterministic-signature.ts');
       io.write(clientAuthorities(secrets, signDeterministically));
     });

@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { version } from '../../../base/runtime/version.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { devDirectory } from '../../../config/secret-files.ts';
@@ -29,7 +29,8 @@ import {
 import { memberOptionsFrom } from '../../options/member-flags.ts';
 import { checkPorts } from '../../serve/ports.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Colour, paint, printable, renderTable } from '../../terminal/output.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
 
@@ -48,7 +49,7 @@ const colours: Readonly<Record<JournalLine['kind'], Colour | null>> = { good: 'g
  * wrong flag.
  */
 const notNodes = new Option('--members <COUNT>').hideHelp().argParser((count) => {
-  throw new CommandError(`--members does not exist. Use --nodes ${count}`, exitCodes.usage);
+  throw usageError(`--members does not exist. Use --nodes ${count}`);
 });
 
 /** Users may guess that `dev` has the `--secure` of `serve`. */
@@ -57,10 +58,10 @@ const notSecure = new Option('--secure [VALUE]')
   .preset('true')
   .argParser(() => {
     const hint = 'set MANIFEST_SECURE=true instead, which works for one cluster but not with --regions';
-    throw new CommandError('dev has no option --secure', exitCodes.usage, hint);
+    throw usageError('dev has no option --secure', hint);
   });
 
-export function addDevCommand(program: Command, io: CommandIo): void {
+export function addDevCommand(program: CommandWithHelp, io: CommandIo): void {
   program
     .command('dev')
     .summary('start a registry on this machine, for development')
@@ -76,10 +77,7 @@ export function addDevCommand(program: Command, io: CommandIo): void {
     )
     .option('--data <DIR>', 'directory for data and logs', devDirectory)
     .option('--fresh', 'delete the data of earlier runs first')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest dev
   $ chora-manifest dev --nodes 1 --fresh
   $ chora-manifest dev --regions 2
@@ -94,8 +92,7 @@ Keys, in a terminal:
 The gRPC port of each member is its REST port + 2, and its DNS port is its REST port + 100.
 The regions are named eu, us and asia, and their ports are 1000 apart. They cannot use TLS or tokens.
 Only this machine can connect: MANIFEST_HOST has no effect here.
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: DevFlags) => dev(flags, io));
 }
 

@@ -1,6 +1,5 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
-import type { Command } from 'commander';
 import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
@@ -13,7 +12,8 @@ import { nameChecks } from '../../cluster/name-checks.ts';
 import { addConnectionOptions, type ConnectionFlags, readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, renderData, renderTable, toJson } from '../../terminal/output.ts';
 
 interface DoctorFlags extends ConnectionFlags {
@@ -28,7 +28,7 @@ const columns: readonly Column<DoctorCheck>[] = [
   { title: 'DETAILS', value: ({ details }) => details },
 ];
 
-export function addDoctorCommand(program: Command, io: CommandIo): void {
+export function addDoctorCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('doctor'))
     .summary('check all members, and name each problem and its fix')
     .description(
@@ -36,17 +36,13 @@ export function addDoctorCommand(program: Command, io: CommandIo): void {
         'connections to the others. Also checks the leader, the versions, whether DNS and TLS settings differ, and how many failures the cluster tolerates.',
     )
     .option('--bundle <FILE>', 'also write all responses to a JSON file for a bug report')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest doctor
   $ chora-manifest doctor --url http://10.0.0.2:8500 --bundle manifest-support.json
 
 The bundle has the names and addresses of the members, and the findings, but no secrets, tokens or registrations.
 The exit code is 1 if there is a problem. Warnings do not change it.
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: DoctorFlags) => examine(flags, io));
 }
 
@@ -94,7 +90,7 @@ async function writeBundle(
       throw error;
     }
   }).catch(({ message }: Error) => {
-    throw new CommandError(`--bundle "${file}": ${message}`, exitCodes.usage);
+    throw usageError(`--bundle "${file}": ${message}`);
   });
 }
 

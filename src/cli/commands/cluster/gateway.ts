@@ -10,7 +10,7 @@ import type { GatewayOptions, RunningGateway } from '../../../server/serve-gatew
 import { caOption, readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
-import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../terminal/stop-signals.ts';
 
 interface GatewayFlags {
@@ -70,10 +70,7 @@ Exit codes:
 /** @throws CommandError that lists all problems */
 export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
   const problems: string[] = [];
-  const endpoints = (flags.endpoints ?? '')
-    .split(',')
-    .map((endpoint) => endpoint.trim())
-    .filter((endpoint) => endpoint !== '');
+  const endpoints = (flags.endpoints ?? '').split(',').flatMap((endpoint) => endpoint.trim() || []);
   if (endpoints.length === 0) {
     problems.push('--endpoints (or MANIFEST_ENDPOINTS): name at least one member, such as "10.0.0.1:8502"');
   }
@@ -99,7 +96,7 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
   }
   const { tlsCert, tlsKey } = flags;
   if (!tlsCert !== !tlsKey) problems.push('--tls-cert and --tls-key: give both the certificate and its key');
-  if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+  if (problems.length > 0) throw usageError(`invalid options:\n  ${problems.join('\n  ')}`);
   return { ...options, ca: readCa(flags), tlsCert, tlsKey };
 }
 
@@ -115,11 +112,7 @@ async function gateway(options: GatewayOptions): Promise<void> {
   logger.info({ rest: `${options.tlsCert ? 'https' : 'http'}://${address}`, xds }, 'serving');
 
   logger.info({ reason: await signals.first }, 'stopping; a second signal ends the process at once');
-  const inTime = await within(
-    running.stop().then(() => true),
-    shutdownGraceMs,
-    false,
-  );
+  const inTime = await within(running.stop(), shutdownGraceMs);
   if (!inTime) throw new CommandError(`some requests did not finish within ${shutdownGraceMs / 1_000} s`);
   logger.info('stopped');
 }

@@ -11,7 +11,7 @@ import { clientTokenVariables, ignoredTokenText } from '../../serve/client-token
 import { certificateNote, InvitedMember, type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
 import { runMember } from '../../serve/run-member.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
 
 const commonFlags = ['node-id', 'data-dir', 'host', 'rest-port', 'grpc-port', 'peer-port', 'dns-port'];
 
@@ -64,11 +64,10 @@ const defaultsOfJoin: Readonly<Record<string, Partial<OptionSpec>>> = {
 
 async function joinAndServe(address: string, invitation: string, flags: JoinFlags, io: CommandIo): Promise<void> {
   for (const each of [address, flags.peerAddress ?? address]) {
-    if (!isHostAndPort(each))
-      throw new CommandError(`"${each}" must be HOST:PORT, such as 10.0.0.1:8503`, exitCodes.usage);
+    if (!isHostAndPort(each)) throw usageError(`"${each}" must be HOST:PORT, such as 10.0.0.1:8503`);
   }
   if (!isInvitation(invitation)) {
-    throw new CommandError('this is not a complete invitation', exitCodes.usage, 'copy the whole command again');
+    throw usageError('this is not a complete invitation', 'copy the whole command again');
   }
   const show = (line: string) => io.writeError(`${line}\n`);
   for (const variable of clientTokenVariables(process.env)) {

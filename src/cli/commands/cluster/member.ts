@@ -1,6 +1,5 @@
-import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import type { Invitation } from '../../../api/api-options.ts';
 import { isLoopback } from '../../../base/loopback.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
@@ -29,6 +28,7 @@ import {
 import { listInvitations, revokeInvitation } from '../../cluster/open-invitations.ts';
 import {
   addOperatorOptions,
+  askAsOperator,
   callAsOperator,
   type OperatorFlags,
   operatorTokensOf,
@@ -36,7 +36,8 @@ import {
 import { addSecretOptions } from '../../options/config-option.ts';
 import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type OutputFormat, outputOption, renderData } from '../../terminal/output.ts';
 
 interface InviteFlags extends OperatorFlags {
@@ -47,22 +48,19 @@ interface InviteFlags extends OperatorFlags {
 
 const secretHelp = `The secret can also come from the variables of a member, or from its --config file.
 With "chora-manifest dev", you need no options in its folder.
-${exitCodesHelp}`;
+`;
 
 const unknownEffect = '"chora-manifest status" shows how many failures the cluster tolerates now.';
 
 const memberArgument = ['<NODE-ID>', 'the member, as in "chora-manifest status"'] as const;
 const validOption = ['--valid-minutes <MINUTES>', 'how long the invitation can be used, at most a day', '60'] as const;
 
-export function addMemberCommand(program: Command, io: CommandIo): void {
+export function addMemberCommand(program: CommandWithHelp, io: CommandIo): void {
   const member = program
     .command('member')
     .summary('add, replace, remove or drain a member, or make it the leader')
     .description('Changes the members of the cluster while it runs.')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Add a member. This prints a command, which you run on the new machine:
   $ chora-manifest member invite --cluster-secret-file cluster-secret
 
@@ -71,12 +69,10 @@ Examples:
 
 "chora-manifest status" lists the members.
 "chora-manifest member COMMAND --help" shows the options of a command.
-${secretHelp}`,
-    );
+${secretHelp}`);
   const add = (name: string, summary: string, details: string, example: string) =>
-    addOperatorOptions(member.command(name).summary(summary).description(details)).addHelpText(
-      'after',
-      `\nExamples:\n  $ chora-manifest member ${name} ${example}--cluster-secret-file cluster-secret\n\n${secretHelp}`,
+    addOperatorOptions(member.command(name).summary(summary).description(details)).addExamples(
+      `\n  $ chora-manifest member ${name} ${example}--cluster-secret-file cluster-secret\n\n${secretHelp}`,
     );
 
   add(
@@ -175,13 +171,10 @@ ${secretHelp}`,
       'Prints the token for backups and changes of the members over REST and gRPC. Send it as "Authorization: Bearer TOKEN". ' +
         'Protect it like the cluster secret.',
     )
-    .addHelpText(
-      'after',
-      `\nExamples:\n  $ chora-manifest member token --cluster-secret-file cluster-secret\n\n${secretHelp}`,
-    )
+    .addExamples(`\n  $ chora-manifest member token --cluster-secret-file cluster-secret\n\n${secretHelp}`)
     .action((flags: Omit<OperatorFlags, 'url'>) => {
       const [token] = operatorTokensOf(flags);
-      if (!token) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
+      if (!token) throw usageError('no cluster secret was found', 'add --cluster-secret-file');
       io.write(`${token}\n`);
     });
 }
@@ -190,12 +183,15 @@ ${secretHelp}`,
 async function invite(replaces: string | undefined, flags: InviteFlags, io: CommandIo): Promise<void> {
   const minutes = Number(flags.validMinutes);
   if (!Number.isInteger(minutes) || minutes < 1 || minutes > 1_440) {
-    throw new CommandError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`, exitCodes.usage);
+    throw usageError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`);
   }
   const body = { replaces, role: flags.role, valid_seconds: minutes * 60 };
   // The member to be replaced is asked last, because an invitation is valid only while the member that issued it runs.
-  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body }, replaces);
-  const invitation = (await json(response)) as Invitation;
+  const invitation = await askAsOperator<Invitation>(
+    flags,
+    { method: 'POST', path: '/v1/cluster/invitations', body },
+    replaces,
+  );
   io.protectOutput?.();
   const data = await renderData(invitation, flags.output);
   if (data !== null) return io.write(data);
@@ -318,9 +314,8 @@ function refuseRemovalOfIntactVoter(remove: string, status: ClusterStatus): void
   const damaged = voters.filter((id) => has(findingsOf(status), 'missing-files', id));
   if (damaged.length === 0 || !voters.includes(remove) || damaged.includes(remove)) return;
   if (damaged.length * 2 < voters.length - 1) return;
-  throw new CommandError(
+  throw usageError(
     `The cluster needs the data of ${remove}: ${names(damaged)} could not start again.`,
-    exitCodes.usage,
     'first follow the advice of "chora-manifest status"',
   );
 }

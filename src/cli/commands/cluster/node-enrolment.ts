@@ -1,5 +1,3 @@
-import { json } from 'node:stream/consumers';
-import type { Command } from 'commander';
 import { caIn } from '../../../client/calls/member.ts';
 import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../model/access/node-invitations.ts';
 import { rightsText } from '../../../model/tokens.ts';
@@ -10,13 +8,14 @@ import {
   parseNodeInvitationRequest,
 } from '../../../model/validation/node-invitation-request.ts';
 import { parseRequest } from '../../../model/validation/token-request.ts';
-import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 
 type OutputFlags = OperatorFlags & { readonly output: OutputFormat };
@@ -34,7 +33,7 @@ const columns: readonly Column<NodeInvitationRecord>[] = [
 ];
 
 /** Adds the subcommands of `nodes`, with which an admin lets hosts in and removes them. */
-export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
+export function addEnrolmentCommands(nodes: CommandWithHelp, io: CommandIo): void {
   // Otherwise "nodes --url URL remove" would ignore the address, and could change another cluster.
   nodes.hook('preSubcommand', (_, subcommand) => {
     for (const [name, value] of Object.entries(nodes.opts())) {
@@ -48,7 +47,7 @@ export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
     return addOperatorOptions(nodes.command(name))
       .summary(summary)
       .description(`${description} It needs the cluster secret, or a token with the right "admin".`)
-      .addHelpText('after', `\nExamples:\n${lines.join('\n')}\n${exitCodesHelp}`);
+      .addExamples(`\n${lines.join('\n')}\n`);
   };
   const inviting = add(
     'invite',
@@ -72,8 +71,10 @@ export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
   )
     .addOption(outputOption(['table', 'json', 'yaml']))
     .action(async (flags: OutputFlags) => {
-      const response = await callAsOperator(flags, { method: 'GET', path });
-      const { invitations } = (await json(response)) as { invitations: NodeInvitationRecord[] };
+      const { invitations } = await askAsOperator<{ invitations: NodeInvitationRecord[] }>(flags, {
+        method: 'GET',
+        path,
+      });
       io.write((await renderData(invitations, flags.output)) ?? `${renderTable(columns, invitations, io.colour)}\n`);
     });
   add(
@@ -95,11 +96,10 @@ export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
   )
     .argument('<NAME>', 'name of the node')
     .action(async (name: string, flags: OperatorFlags) => {
-      const response = await callAsOperator(flags, {
+      const { deleted_tokens } = await askAsOperator<{ deleted_tokens: string[] }>(flags, {
         method: 'DELETE',
         path: `/v1/nodes/${parseRequest(nodeName, name, 'NAME')}`,
       });
-      const { deleted_tokens } = (await json(response)) as { deleted_tokens: string[] };
       io.write(`The node ${name} is removed.\n`);
       for (const token of deleted_tokens) io.write(`The token ${token} is deleted.\n`);
     });
@@ -115,12 +115,17 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
     .concat('\n');
   const body = { nodes, write, environments, read_keys, write_keys, uses: Number(flags.uses), valid_seconds, ca };
   parseNodeInvitationRequest(body);
-  const response = await callAsOperator(flags, { method: 'POST', path, body }).catch((error: unknown) => {
-    if (!(error instanceof CommandError) || error.exitCode !== exitCodes.notFound) throw error;
-    const hint = 'give --url the address of a member, and upgrade all members first: see docs/upgrade.md';
-    throw new CommandError('a gateway or a member of an earlier release cannot invite hosts', exitCodes.failure, hint);
-  });
-  const created = (await json(response)) as CreatedNodeInvitation;
+  const created = await askAsOperator<CreatedNodeInvitation>(flags, { method: 'POST', path, body }).catch(
+    (error: unknown) => {
+      if (!(error instanceof CommandError) || error.exitCode !== exitCodes.notFound) throw error;
+      const hint = 'give --url the address of a member, and upgrade all members first: see docs/upgrade.md';
+      throw new CommandError(
+        'a gateway or a member of an earlier release cannot invite hosts',
+        exitCodes.failure,
+        hint,
+      );
+    },
+  );
   const { id, address, invitation, uses_left, expires_at } = created;
   const data = await renderData(created, flags.output);
   io.protectOutput?.();

@@ -1,15 +1,12 @@
-import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { allNodes, type NodeRecord, nodeNameOf, nodeOfRecord, standsForNodes } from '../../../model/nodes/nodes.ts';
 import { refusedNames, refusedServicesOf } from '../../../model/nodes/refused-services.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { colourOfStatus } from '../../terminal/records.ts';
 import { addEnrolmentCommands } from './node-enrolment.ts';
-
-interface NodesFlags extends ConnectionFlags {}
 
 interface ListedNode extends Omit<NodeRecord, 'isSilent'> {
   /** The number of instances that the node's agent has registered. */
@@ -36,7 +33,7 @@ const columns: readonly Column<ListedNode>[] = [
   { title: 'VERSION', value: ({ version, external }) => (external ? 'external' : version) },
 ];
 
-export function addNodesCommand(program: Command, io: CommandIo): void {
+export function addNodesCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('nodes')
     .summary('list, invite and remove hosts with an agent')
@@ -46,19 +43,15 @@ export function addNodesCommand(program: Command, io: CommandIo): void {
         'the members of the cluster.',
     );
   addConnectionOptions(command, ['table', 'json', 'yaml', 'name'])
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest nodes
   $ chora-manifest nodes --json | jq -r '.[] | select(.status != "up") | .name'
-${exitCodesHelp}`,
-    )
-    .action((flags: NodesFlags) => showNodes(flags, io));
+`)
+    .action((flags: ConnectionFlags) => showNodes(flags, io));
   addEnrolmentCommands(command, io);
 }
 
-async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {
+async function showNodes(flags: ConnectionFlags, io: CommandIo): Promise<void> {
   const nodes = await readNodes(await clientFor(flags));
   const data = await renderData(nodes, flags.output);
   if (data !== null) io.write(data);

@@ -10,7 +10,7 @@ import { foundCluster } from '../../setup/found-cluster.ts';
 import { givenInvitation } from '../../setup/given-invitation.ts';
 import { joinCluster } from '../../setup/join-cluster.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, exitCodesHelp, usageError } from '../../terminal/exit-codes.ts';
 
 type SetupFlags = JoinFlags & {
   readonly host?: string;
@@ -69,26 +69,25 @@ ${exitCodesHelp}`,
 
 async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): Promise<void> {
   const { members, invitationFile, ...flags } = all;
-  const refuse = (problem: string, hint?: string) => new CommandError(problem, exitCodes.usage, hint);
   // The unit will not see the variables of this shell, which may even belong to another cluster.
   for (const name of Object.keys(process.env)) if (name.startsWith('MANIFEST_')) delete process.env[name];
 
   if (args.length === 0 && invitationFile === undefined) {
     if (!flags.host || (isEveryInterface(flags.host) && !flags.restAddress)) {
-      throw refuse(
+      throw usageError(
         'a new cluster needs the address at which other machines reach this machine, such as --host 10.0.0.1',
         'to add this machine to a cluster instead, run the command that "member invite" or "nodes invite" prints',
       );
     }
-    if (members !== undefined && !/^[1357]$/.test(members)) throw refuse('--members must be 1, 3, 5 or 7');
+    if (members !== undefined && !/^[1357]$/.test(members)) throw usageError('--members must be 1, 3, 5 or 7');
     await checkAddresses(flags, io);
     return foundCluster(flags, members === undefined ? undefined : Number(members), io);
   }
   const given = givenInvitation(args, invitationFile);
-  if (members !== undefined) throw refuse('--members is only for a new cluster', 'omit it');
+  if (members !== undefined) throw usageError('--members is only for a new cluster', 'omit it');
   if (isHostInvitation(given.invitation)) {
     if (Object.keys(flags).length === 0) return enrolHost(given, io);
-    throw refuse(
+    throw usageError(
       'this invitation is for a host, which takes no options of a member',
       "put the agent's settings, such as node_name or advertise_addr, into a file in /etc/consul.d",
     );
@@ -100,7 +99,7 @@ async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): P
 /** @throws CommandError */
 async function checkAddresses({ host, peerHost, peerAddress }: SetupFlags, io: CommandIo): Promise<void> {
   if (peerAddress !== undefined && !isHostAndPort(peerAddress)) {
-    throw new CommandError('--peer-address must be HOST:PORT, such as 10.0.0.2:8503', exitCodes.usage);
+    throw usageError('--peer-address must be HOST:PORT, such as 10.0.0.2:8503');
   }
   const warnings = await judgeHosts({ host, peerHost }, ['unresolved', 'loopback', 'temporary']);
   for (const warning of warnings) io.writeError(`warning: ${warning}\n`);

@@ -1,7 +1,7 @@
 import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
-import { Argument, type Command } from 'commander';
+import { Argument } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
@@ -31,7 +31,8 @@ import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cl
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
 
@@ -60,7 +61,7 @@ const keepPrivate =
 
 type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputFormat };
 
-function addMemberFlags(command: Command, prefix: string): Command {
+function addMemberFlags(command: CommandWithHelp, prefix: string): CommandWithHelp {
   for (const spec of optionTable.filter(({ name }) => memberFlags.includes(name))) {
     const fallback = spec.name === 'auth-token-file' ? '' : 'as in the old cluster';
     command.addOption(flagOf({ ...spec, description: prefix + spec.description, fallback }));
@@ -68,7 +69,7 @@ function addMemberFlags(command: Command, prefix: string): Command {
   return command;
 }
 
-export function addSnapshotCommand(program: Command, io: CommandIo): void {
+export function addSnapshotCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program.command('snapshot');
   // An unknown action gets its own error. Commander counts the arguments before it validates them, so for "snapshot
   // list" it would report a missing FILE.
@@ -94,10 +95,7 @@ export function addSnapshotCommand(program: Command, io: CommandIo): void {
   ).option('--data-dir <DIR>', 'restore: the empty data directory');
   addMemberFlags(command, 'restore: ')
     .addOption(outputOption(['table', 'json', 'yaml']))
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Back up the registry from any machine that has the cluster secret:
   $ chora-manifest snapshot save backup.snapshot --cluster-secret-file cluster-secret
 
@@ -111,13 +109,11 @@ A backup shows all registrations, including the headers and bodies of checks, so
 It contains no token and no cluster secret. Keep a copy of the cluster secret outside the data directories.
 The secret and the data directory can also come from the variables of the member, or from its --config file.
 With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
-${exitCodesHelp}`,
-    )
+`)
     .action((action: Action, file: string, flags: SnapshotFlags) => {
       if (action === 'restore' && command.getOptionValueSource('url') === 'cli') {
-        throw new CommandError(
+        throw usageError(
           'a backup cannot be restored into a running cluster, so restore takes no --url',
-          exitCodes.usage,
           'stop the members, and use --data-dir: see "Restore a backup" in docs/recovery.md',
         );
       }
@@ -126,7 +122,7 @@ ${exitCodesHelp}`,
 }
 
 /** `recover` is `snapshot restore` from a data directory. It has its own name so that an operator finds it in an emergency. */
-export function addRecoverCommand(program: Command, io: CommandIo): void {
+export function addRecoverCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('recover')
     .summary('begin a new cluster with the data of a remaining member')
@@ -140,10 +136,7 @@ export function addRecoverCommand(program: Command, io: CommandIo): void {
     .option('--cluster-secret-file <FILE>', 'the secret of the old cluster, if it is not in --from or --config');
   addMemberFlags(command, '')
     .addOption(outputOption(['table', 'json', 'yaml']))
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Move the data of the remaining member away, and begin a new cluster in its place:
   $ mkdir -m 700 /var/lib/manifest.old && mv /var/lib/manifest/* /var/lib/manifest.old
   $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
@@ -152,8 +145,7 @@ Examples:
   $ chora-manifest recover --from /mnt/node-2/manifest --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
 
 For all steps, see "Recover from a lost majority" in docs/recovery.md.
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
 }
 
@@ -216,7 +208,7 @@ function commandAfterMove(source: string, flags: SnapshotFlags, owner: string | 
 
 async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
   if (action !== 'save' && statSync(file, { throwIfNoEntry: false })?.isFIFO()) {
-    throw new CommandError(`"${file}" is a pipe. Write the backup to a file first.`, exitCodes.usage);
+    throw usageError(`"${file}" is a pipe. Write the backup to a file first.`);
   }
   switch (action) {
     case 'save':
@@ -231,7 +223,7 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
 
 async function save(file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
   if (!isDirectory(dirname(file))) {
-    throw new CommandError(`There is no directory "${dirname(file)}". Create it first.`, exitCodes.usage);
+    throw usageError(`There is no directory "${dirname(file)}". Create it first.`);
   }
   return creatingFile(file, async (path) => {
     await requirePlaceForBackup(file, path);
@@ -260,13 +252,12 @@ async function* explainingBreak(parts: AsyncIterable<Uint8Array>): AsyncIterable
  * anything, such as a pipe, `/dev/stdout` or the cluster secret.
  */
 async function requirePlaceForBackup(file: string, path: string): Promise<void> {
-  const refusal = (message: string) => new CommandError(message, exitCodes.usage);
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (file === '-' || found?.isFile() === false) {
-    throw refusal(`"${file}" is not a regular file. Save the backup to one, and copy it from there.`);
+    throw usageError(`"${file}" is not a regular file. Save the backup to one, and copy it from there.`);
   }
   if (found?.size && !(await beginsLikeBackup(path))) {
-    throw refusal(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
+    throw usageError(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
   }
 }
 

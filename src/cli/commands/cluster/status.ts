@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
@@ -21,7 +20,8 @@ import {
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import {
   type Colour,
   type Column,
@@ -179,7 +179,7 @@ function dataOf({ overview, sources, ageMs }: ServicesStatus, environment: strin
   return { overview: Object.assign({}, problemsIn(overview, environment), ...notes), overview_age_ms: ageMs, sources };
 }
 
-export function addStatusCommand(program: Command, io: CommandIo): void {
+export function addStatusCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('status'))
     .summary('show the members of the cluster and the services that need attention')
     .description(
@@ -189,18 +189,14 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
         'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',
     )
     .option('--environment <NAME>', 'list only the services that need attention in this environment', once)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest status
   $ chora-manifest status --url http://10.0.0.2:8500
   $ chora-manifest status -o json | jq -r .leader
   $ chora-manifest status --json | jq -r '.overview.problems[].service'
 
 The exit code is 4 if no member in --url has a leader.
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: StatusFlags) => showStatus(flags, io));
 }
 

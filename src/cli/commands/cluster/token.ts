@@ -1,5 +1,3 @@
-import { json } from 'node:stream/consumers';
-import type { Command } from 'commander';
 import { isUnknownRight } from '../../../client/older-errors.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import {
@@ -11,11 +9,12 @@ import {
   type TokenRequest,
 } from '../../../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../../../model/validation/token-request.ts';
-import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 
 type OutputFlags = OperatorFlags & { readonly output: OutputFormat };
@@ -89,23 +88,19 @@ ${example("create billing --write 'billing,billing-*'")}
   An operator, for 12 hours:
   $ chora-manifest token create on-call --admin --expires 12h`;
 
-export function addTokenCommand(program: Command, io: CommandIo): void {
+export function addTokenCommand(program: CommandWithHelp, io: CommandIo): void {
   const token = program
     .command('token')
     .summary('create, list, update and delete tokens')
     .description('Manages the tokens of clients. It needs the cluster secret, or a token with the right "admin".')
-    .addHelpText(
-      'after',
-      `\nExamples:\n  $ chora-manifest token create billing --write 'billing,billing-*'\n  $ chora-manifest token list\n${exitCodesHelp}`,
+    .addExamples(
+      `\n  $ chora-manifest token create billing --write 'billing,billing-*'\n  $ chora-manifest token list\n`,
     );
   const add = (name: string, summary: string, description: string, examples: string) =>
-    addOperatorOptions(token.command(name))
-      .summary(summary)
-      .description(description)
-      .addHelpText('after', `\nExamples:\n${examples}\n${exitCodesHelp}`);
-  const addList = <Row>(command: Command, path: string, field: string, columns: readonly Column<Row>[]) =>
+    addOperatorOptions(token.command(name)).summary(summary).description(description).addExamples(`\n${examples}\n`);
+  const addList = <Row>(command: CommandWithHelp, path: string, field: string, columns: readonly Column<Row>[]) =>
     command.addOption(outputOption(['table', 'json', 'yaml'])).action(async (flags: OutputFlags) => {
-      const body = (await json(await callAsOperator(flags, { method: 'GET', path }))) as Record<string, Row[]>;
+      const body = await askAsOperator<Record<string, Row[]>>(flags, { method: 'GET', path });
       const rows = body[field] ?? [];
       io.write((await renderData(rows, flags.output)) ?? `${renderTable(columns, rows, io.colour)}\n`);
     });
@@ -165,24 +160,19 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   const { read, write = [], environment, backup, readKeys, writeKeys, source, node, admin = false, expires } = flags;
   if (environment && admin) {
     const hint = "replace --admin with --write '*'";
-    throw new CommandError('an admin token cannot be limited to environments', exitCodes.usage, hint);
+    throw usageError('an admin token cannot be limited to environments', hint);
   }
   if (environment && write.length === 0) {
     const hint = "add --write 'PATTERN', or --write '*' for all services of the environment";
-    throw new CommandError(
-      '--environment limits only writes, and every token may read all services',
-      exitCodes.usage,
-      hint,
-    );
+    throw usageError('--environment limits only writes, and every token may read all services', hint);
   }
   if (source && !admin && write.length === 0) {
     const hint = "add --write 'PATTERN' for the services of the source, or --write '*' for all services";
-    throw new CommandError('--source alone allows no instance in the source', exitCodes.usage, hint);
+    throw usageError('--source alone allows no instance in the source', hint);
   }
   if (!read && !admin && !backup && !readKeys && !writeKeys && node === undefined && write.length === 0) {
-    throw new CommandError(
+    throw usageError(
       'the token has no right',
-      exitCodes.usage,
       "add --read, --write 'PATTERN', --read-keys PREFIX, --write-keys PREFIX, --backup or --admin",
     );
   }
@@ -190,10 +180,11 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
     expires === undefined ? undefined : Math.ceil(parseDurationMs(expires, '--expires', tenYearsMs) / 1_000);
   const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
   parseTokenRequest(body);
-  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
-    throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
-  });
-  const created = (await json(response)) as CreatedToken;
+  const created = await askAsOperator<CreatedToken>(flags, { method: 'POST', path: '/v1/tokens', body }).catch(
+    (error: unknown) => {
+      throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
+    },
+  );
   if (!hasLimitsOf(body, created)) throw await withdraw(body, flags);
   io.protectOutput?.();
   io.write((await renderData(created, flags.output)) ?? `${created.token}\n`);
@@ -205,20 +196,19 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   const body: Record<string, unknown> = { ...rightsIn(flags), add_write: flags.addWrite && itemsIn(flags.addWrite) };
   for (const flag of itemsIn(flags.clear ?? [])) {
     const field = fieldsOfFlags.get(flag);
-    if (!field) throw new CommandError(`--clear takes one of ${clearable}`, exitCodes.usage);
-    if (body[field] !== undefined) throw new CommandError(`give either --${flag} or --clear ${flag}`, exitCodes.usage);
+    if (!field) throw usageError(`--clear takes one of ${clearable}`);
+    if (body[field] !== undefined) throw usageError(`give either --${flag} or --clear ${flag}`);
     body[field] = null;
   }
   if (Object.values(body).every((value) => value === undefined)) {
-    throw new CommandError('no change was given', exitCodes.usage, "add a flag such as --add-write 'PATTERN'");
+    throw usageError('no change was given', "add a flag such as --add-write 'PATTERN'");
   }
   parseRequest(tokenUpdate, body);
   const path = `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}`;
-  const response = await callAsOperator(flags, { method: 'PATCH', path, body }).catch((error: unknown) => {
+  const updated = await askAsOperator<TokenRecord>(flags, { method: 'PATCH', path, body }).catch((error: unknown) => {
     if (!(error instanceof RegistryError) || error.code !== 'method_not_allowed') throw error;
     throw new CommandError('The member cannot update tokens.', exitCodes.failure, upgradeHint);
   });
-  const updated = (await json(response)) as TokenRecord;
   io.write(
     (await renderData(updated, flags.output)) ?? `The token ${name} now has these rights: ${rightsText(updated)}.\n`,
   );

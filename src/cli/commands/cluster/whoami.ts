@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { bearerToken } from '../../../client/calls/token.ts';
 import { type IdentityRecord, rightsText } from '../../../model/tokens.ts';
 import {
@@ -11,7 +10,7 @@ import {
 import { parseDurationMs } from '../../options/flag-values.ts';
 import { identityAt } from '../../options/member-token.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, renderData, renderTable } from '../../terminal/output.ts';
 
 const columns: readonly Column<IdentityRecord>[] = [
@@ -30,13 +29,12 @@ function rightsOf(identity: IdentityRecord): string {
   return [...writes, ...(others === 'read' ? [] : [others])].join('; ') || 'read';
 }
 
-export function addWhoAmICommand(program: Command, io: CommandIo): void {
+export function addWhoAmICommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('whoami'))
     .summary('show the name and the rights of your token')
     .description('Shows the name under which the registry knows your token, its rights, and when it expires.')
-    .addHelpText(
-      'after',
-      `\nExamples:\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n${exitCodesHelp}`,
+    .addExamples(
+      `\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n`,
     )
     .action(async (flags: ConnectionFlags) => {
       const timeoutMs = parseDurationMs(flags.timeout, '--timeout');

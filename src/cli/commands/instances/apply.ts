@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/index.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { FileDifference } from '../../apply/changed-fields.ts';
@@ -10,7 +9,8 @@ import { filesOfConsul, servicesInConsulFiles } from '../../consul/service-files
 import { consulSteps } from '../../consul/service-steps.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor, membersIn } from '../../options/connection-options.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, commandErrorOf, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
 
 interface ApplyFlags extends ConnectionFlags {
@@ -26,7 +26,7 @@ const rejections: ReadonlySet<string> = new Set([
   'source_conflict',
 ]);
 
-export function addApplyCommand(program: Command, io: CommandIo): void {
+export function addApplyCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('apply')
     .argument('<FILE...>', 'YAML, JSON or HCL file with services, a directory of such files, or - for standard input')
@@ -38,10 +38,7 @@ export function addApplyCommand(program: Command, io: CommandIo): void {
     )
     .option('--dry-run', 'show what would change, and change nothing; does not check your rights');
   addConnectionOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest apply services.yaml --dry-run
   $ chora-manifest apply services.yaml
   $ chora-manifest apply /etc/consul.d
@@ -59,8 +56,7 @@ A file:
       checks: [{ type: http, target: /health, interval: 5s }]
 
 The default version is 0.0.0. Entries without an id are named postgres, postgres-2, and so on.
-${exitCodesHelp}`,
-    )
+`)
     .action((paths: string[], flags: ApplyFlags) => apply(paths, flags, io));
 }
 
@@ -72,7 +68,7 @@ async function apply(paths: readonly string[], flags: ApplyFlags, io: CommandIo)
   const { services, warnings } = servicesInConsulFiles(ofConsul);
   for (const warning of warnings) io.writeError(`warning: ${printable(warning)}\n`);
   if (ofConsul.length > 0 && entries.length + services.length === 0) {
-    throw new CommandError("Consul's files define no service, so nothing was applied", exitCodes.usage);
+    throw usageError("Consul's files define no service, so nothing was applied");
   }
   const steps = await atFirstMember(urls, flags, async (client, url) => [
     ...(await nativeSteps(entries, client, flags.dryRun)),

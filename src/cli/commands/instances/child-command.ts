@@ -4,6 +4,7 @@ import { access, constants as modes, stat } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { writeReason } from '../../../model/causes/recorded-reasons.ts';
+import { CommandEnded } from '../../terminal/exit-codes.ts';
 
 const forwarded = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
@@ -26,24 +27,21 @@ const cannotRun = { notFound: 127, notExecutable: 126, signalled: 128 };
 /** Programs are searched in these directories if PATH is not set. */
 const defaultPath = '/usr/bin:/bin';
 
-/** Why a command cannot run, with its exit code. */
-export interface Obstacle {
-  readonly message: string;
-  readonly exitCode: number;
-}
-
-/** Looks for a program as the operating system does. @returns `null` if it can run */
-export async function obstacleTo([program = '']: readonly string[]): Promise<Obstacle | null> {
+/** Looks for a program as the operating system does. @throws CommandEnded after reporting why it cannot run */
+export async function requireRunnable(
+  [program = '']: readonly string[],
+  report: (text: string) => void,
+): Promise<void> {
   // The check is skipped on Windows, which recognises programs by their file extension and not by permissions.
-  if (process.platform === 'win32') return null;
+  if (process.platform === 'win32') return;
   const directories = program.includes('/') ? [''] : (process.env.PATH ?? defaultPath).split(delimiter);
   let error = errorOf('ENOENT');
   for (const directory of program === '' ? [] : directories) {
     const found = await executable(join(directory, program));
-    if (found === null) return null;
+    if (found === null) return;
     if (found.code !== 'ENOENT' && found.code !== 'ENOTDIR') error = found;
   }
-  return obstacle(program, error);
+  throw new CommandEnded(reportObstacle(program, error, report));
 }
 
 async function executable(file: string): Promise<NodeJS.ErrnoException | null> {
@@ -60,12 +58,12 @@ function errorOf(code: string): NodeJS.ErrnoException {
   return Object.assign(new Error(code), { code });
 }
 
-function obstacle(program: string, error: NodeJS.ErrnoException): Obstacle {
-  const isMissing = error.code === 'ENOENT';
-  return {
-    message: `cannot run ${program}: ${isMissing ? 'program not found' : `not executable (${error.code})`}`,
-    exitCode: isMissing ? cannotRun.notFound : cannotRun.notExecutable,
-  };
+/** Reports why a command cannot run, and returns the exit code for that. */
+function reportObstacle(program: string, error: unknown, report: (text: string) => void): number {
+  const { code } = error as NodeJS.ErrnoException;
+  const isMissing = code === 'ENOENT';
+  report(`cannot run ${program}: ${isMissing ? 'program not found' : `not executable (${code})`}`);
+  return isMissing ? cannotRun.notFound : cannotRun.notExecutable;
 }
 
 /** A child process that shares the standard streams of this process and receives its signals. */
@@ -131,23 +129,18 @@ export class ChildCommand {
   ): Promise<number> {
     // If a signal has already arrived, the command is not started.
     if (this.#stoppedBy !== null) return exitCodeOf(null, this.#stoppedBy);
-    const failed = (error: unknown): number => {
-      const { message, exitCode } = obstacle(program, error as NodeJS.ErrnoException);
-      report(message);
-      return exitCode;
-    };
     let child: ChildProcess;
     try {
       child = spawn(program, args, { ...options, stdio: 'inherit' });
     } catch (error) {
       // `spawn` can throw at once, for example while the program is still being copied.
-      return failed(error);
+      return reportObstacle(program, error, report);
     }
     this.#child = child;
     this.#beforeStop = beforeStop;
     return new Promise((resolve) => {
       child.on('error', (error: NodeJS.ErrnoException) => {
-        if (child.pid === undefined) resolve(failed(error));
+        if (child.pid === undefined) resolve(reportObstacle(program, error, report));
         // An error after the start means that a signal could not be sent, for example because the child runs as another
         // user.
         else report(`cannot signal your service, which continues to run: ${error.message}`);

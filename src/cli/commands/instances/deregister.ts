@@ -1,10 +1,9 @@
-import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { parseInstanceWords } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
 
 interface DeregisterFlags extends ConnectionFlags {
@@ -14,7 +13,7 @@ interface DeregisterFlags extends ConnectionFlags {
 /** The command waits at most this long for the read that tells whether an agent owns the instance. */
 const adviceMs = 2_000;
 
-export function addDeregisterCommand(program: Command, io: CommandIo): void {
+export function addDeregisterCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('deregister'))
     .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of the instance (required without NAME/ID)')
@@ -25,14 +24,10 @@ export function addDeregisterCommand(program: Command, io: CommandIo): void {
         'To take it out of use, stop it, or see "chora-manifest drain".',
     )
     .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest deregister billing billing-1a2b3c4d --reason "the host was retired"
   $ chora-manifest deregister billing billing-1a2b3c4d --token-file /run/secrets/manifest-token
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string, id: string | undefined, flags: DeregisterFlags) =>
       deregister(...parseInstanceWords(name, id), flags, io),
     );

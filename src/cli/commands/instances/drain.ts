@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
@@ -25,15 +24,16 @@ import { type Patience, takeTurn } from '../../drain/turn.ts';
 import { addConnectionOptions, clientFor, lastingClientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
 import { terminalUse } from '../locks/terminal-use.ts';
-import { ChildCommand, obstacleTo } from './child-command.ts';
+import { ChildCommand, requireRunnable } from './child-command.ts';
 
 /** An error message lists at most this many instance ids. */
 const maxNamedIds = 5;
 
-export function addDrainCommand(program: Command, io: CommandIo, trailing: readonly string[]): void {
+export function addDrainCommand(program: CommandWithHelp, io: CommandIo, trailing: readonly string[]): void {
   addConnectionOptions(program.command('drain'))
     .argument('[NAME]', 'name of the service, or NAME/ID (required without --node)')
     .argument('[ID]', 'id of the instance (required without NAME/ID)')
@@ -63,10 +63,7 @@ export function addDrainCommand(program: Command, io: CommandIo, trailing: reado
     )
     .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
     .option('--undo', 'let clients use the instance again; its weight stays the same')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest drain billing billing-1 --reason "kernel update"
   $ chora-manifest drain billing billing-1 --undo
 
@@ -89,9 +86,8 @@ With a command:
   - With --node, the drain ends when the instances are up after a reboot, or after two minutes without a reboot.
 
 The exit code is ${exitCodes.tooFewInstances} if the drain is refused, ${exitCodes.timedOut} if your turn did not come in time, ${exitCodes.commandFailed} if the command failed, and ${exitCodes.notUpAgain} if the instance is not up again in time.
-${exitCodesHelp}`,
-    )
-    .action((_name: unknown, _id: unknown, _command: unknown, flags: DrainFlags, parsed: Command) => {
+`)
+    .action((_name: unknown, _id: unknown, _command: unknown, flags: DrainFlags, parsed: CommandWithHelp) => {
       const at = parsed.getOptionValueSource('url') === 'cli' ? ` --url ${shellWord(flags.url)}` : '';
       return drain(parsePlan(parsed.args, trailing, flags), flags, at, io);
     });
@@ -159,11 +155,7 @@ async function changeNode({ client, plan, patience, surroundings, print }: Call,
 async function restartWithCommand(call: Call, at: string, io: CommandIo): Promise<void> {
   const { client, patience, surroundings } = call;
   const { subject, request, command, stayUpMs } = call.plan;
-  const obstacle = await obstacleTo(command);
-  if (obstacle !== null) {
-    surroundings.report(obstacle.message);
-    throw new CommandEnded(obstacle.exitCode);
-  }
+  await requireRunnable(command, surroundings.report);
   const terminal = terminalUse();
   const child = new ChildCommand(io.signals, terminal.isShared);
   if (terminal.survivesHangup) child.ignore('SIGHUP');

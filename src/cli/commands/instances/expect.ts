@@ -1,18 +1,17 @@
-import type { Command } from 'commander';
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import type { ExpectationResult } from '../../../model/expectation.ts';
 import { assumedEnvironment } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once, parseWholeNumber } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
 
 interface ExpectFlags extends ConnectionFlags {
   readonly environment?: string;
 }
 
-export function addExpectCommand(program: Command, io: CommandIo): void {
+export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('expect'))
     .argument('<NAME>', 'name of the service')
     .argument('<COUNT>', 'how many instances should serve; 0 retires the service')
@@ -27,14 +26,10 @@ export function addExpectCommand(program: Command, io: CommandIo): void {
       'the environment of the service; production by default, whatever MANIFEST_ENVIRONMENT says',
       once,
     )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest expect billing 2
   $ chora-manifest expect billing 0 --environment staging
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string, count: string, flags: ExpectFlags) =>
       expect(name, parseWholeNumber(count, 'COUNT', 0), flags, io),
     );

@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
 import { withLongNames } from '../../../model/environment-names.ts';
@@ -10,7 +9,8 @@ import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { recordFormats, renderRecords } from '../../terminal/records.ts';
 
 interface GetFlags extends ConnectionFlags {
@@ -19,16 +19,13 @@ interface GetFlags extends ConnectionFlags {
   readonly datacenter?: string;
 }
 
-export function addGetCommand(program: Command, io: CommandIo): void {
+export function addGetCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(addFilterOptions(program.command('get'), ['leader', 'environment', 'datacenter']), recordFormats)
     .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of one instance')
     .summary('show the instances of one service')
     .description('Shows the instances of one service, healthy ones first. With an ID, shows only that instance.')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest get billing
   $ chora-manifest get billing billing-1 -o yaml
   $ chora-manifest get billing --leader --environment production
@@ -36,8 +33,7 @@ Examples:
 
   The address of an instance to call, for a script; the output is empty if every instance has failed or drains:
   $ chora-manifest list billing --status serving -o json | jq -r '.[0].interfaces.REST // empty'
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string, id: string | undefined, flags: GetFlags) => get(...nameAndIdOf(name, id), flags, io));
 }
 

@@ -1,12 +1,11 @@
-import type { Command } from 'commander';
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import type { DependencyGraph } from '../../../model/dependencies.ts';
 import { nameQuestion } from '../../../model/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { graphIn, partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type OutputFormat, renderData } from '../../terminal/output.ts';
 
 interface GraphFlags extends ConnectionFlags {
@@ -16,17 +15,14 @@ interface GraphFlags extends ConnectionFlags {
 
 const formats: readonly OutputFormat[] = ['tree', 'dot', 'json', 'mermaid', 'yaml'];
 
-export function addGraphCommand(program: Command, io: CommandIo): void {
+export function addGraphCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('graph'), formats)
     .argument('[NAME]', 'show only this service and its direct and indirect dependencies')
     .summary('show which services depend on each other')
     .description('Shows which services depend on each other, with their health, missing services and cycles.')
     .option('--dependents', 'show the services that depend on NAME instead')
     .option('--environment <NAME>', 'show only the services of this environment, with their verdicts there', once)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest graph
   $ chora-manifest graph billing
 
@@ -36,8 +32,7 @@ Examples:
   As an image (with Graphviz), and the order in which to start the services:
   $ chora-manifest graph -o dot | dot -Tsvg > services.svg
   $ chora-manifest graph -o json | jq -r '.startup_order[] | join(" ")'
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string | undefined, flags: GraphFlags) => showGraph(name ?? null, flags, io));
 }
 
@@ -63,17 +58,9 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
       exitCodes.notFound,
     );
   }
-  io.write((await renderData(graph, flags.output)) ?? render(graph, name, direction, flags.output, io.colour));
-}
-
-function render(
-  graph: DependencyGraph,
-  name: string | null,
-  direction: 'dependencies' | 'dependents',
-  format: OutputFormat,
-  colour: boolean,
-): string {
-  if (format === 'dot') return renderDot(graph);
-  if (format === 'mermaid') return renderMermaid(graph);
-  return graph.services.length === 0 && name === null ? '' : renderTree(graph, name, direction, colour);
+  const data = await renderData(graph, flags.output);
+  if (data !== null) io.write(data);
+  else if (flags.output === 'dot') io.write(renderDot(graph));
+  else if (flags.output === 'mermaid') io.write(renderMermaid(graph));
+  else if (graph.services.length > 0 || name !== null) io.write(renderTree(graph, name, direction, io.colour));
 }

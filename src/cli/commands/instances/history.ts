@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import type { ClusterEvent } from '../../../model/causes/cluster-events.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
 import { changeTypes, maxLimit } from '../../../model/queries/query-parameters.ts';
@@ -8,7 +8,8 @@ import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../.
 import { collect, parseWholeNumber } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { eventsBehind, renderHistory } from '../../terminal/history-table.ts';
 import { renderData } from '../../terminal/output.ts';
 
@@ -24,7 +25,7 @@ interface HistoryFlags extends ConnectionFlags, FilterFlags {
   readonly clusterEvents?: boolean;
 }
 
-export function addHistoryCommand(program: Command, io: CommandIo): void {
+export function addHistoryCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('history')
     .argument('[NAME...]', 'show only these services')
@@ -53,10 +54,7 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
       .option('--limit <COUNT>', `show at most COUNT changes (default: ${defaultLimit}, or all with --since)`),
     ['table', 'wide', 'json', 'yaml'],
   )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest history
   $ chora-manifest history billing --since 2h --grouped
 
@@ -67,8 +65,7 @@ Examples:
   $ chora-manifest history --since 24h --type expired -o json | jq -r '.[].record.id'
 
 "chora-manifest why NAME" explains an outage in a few lines.
-${exitCodesHelp}`,
-    )
+`)
     .action((names: readonly string[], flags: HistoryFlags) => history(names, flags, io));
 }
 
@@ -76,7 +73,7 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const sinceMs = flags.since === undefined ? 0 : parseTimeMs(flags.since, '--since');
   const since = flags.since === undefined ? undefined : new Date(sinceMs).toISOString();
   const until = flags.until === undefined ? undefined : new Date(parseTimeMs(flags.until, '--until')).toISOString();
-  if (since && until && since >= until) throw new CommandError('--since must be earlier than --until', exitCodes.usage);
+  if (since && until && since >= until) throw usageError('--since must be earlier than --until');
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
   const limit = flags.limit === undefined ? unlimited : parseWholeNumber(flags.limit, '--limit', 1);
   const filter = { ...changeFilterFrom(flags, names), types: flags.type };

@@ -1,4 +1,4 @@
-import { Argument, type Command } from 'commander';
+import { Argument } from 'commander';
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../consul/imported.ts';
 import { serversService } from '../../../consul/members-alias.ts';
@@ -11,7 +11,8 @@ import { leftoversIn, namesText } from '../../consul/leftovers.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, type ExitCode, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, type ExitCode, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 interface ImportFlags extends ConnectionFlags {
@@ -20,7 +21,7 @@ interface ImportFlags extends ConnectionFlags {
   readonly validFor: string;
 }
 
-export function addImportCommand(program: Command, io: CommandIo): void {
+export function addImportCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('import'))
     .addArgument(new Argument('<SOURCE>', 'kind of the other registry').choices(['consul']))
     .argument('<URL>', "address of Consul's HTTP API; set CONSUL_HTTP_TOKEN if Consul needs a token")
@@ -34,14 +35,10 @@ export function addImportCommand(program: Command, io: CommandIo): void {
     .option('--dry-run', 'show what would be copied, and change nothing')
     .option('--no-keys', 'copy only the services, and leave the keys out')
     .option('--valid-for <TIME>', 'time after which a copied status becomes critical', '1h')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest import consul ${exampleConsulUrl} --dry-run
   $ chora-manifest import consul ${exampleConsulUrl}
-${exitCodesHelp}`,
-    )
+`)
     .action((_source: string, url: string, flags: ImportFlags) => importConsul(url, flags, io));
 }
 
@@ -54,7 +51,7 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   // This request verifies that --url is not Consul itself, which has the same default port and would accept the writes.
   if (!flags.dryRun && (await manifest.call({ method: 'GET', path: '/v1/services?limit=1' })).status !== 200) {
     const hint = 'set --url to the REST address of a member, and not to that of Consul';
-    throw new CommandError(`${flags.url} does not respond as a member does`, exitCodes.usage, hint);
+    throw usageError(`${flags.url} does not respond as a member does`, hint);
   }
   const copies: ImportOutcome[] = [];
   let exitCode: ExitCode = exitCodes.failure;

@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { maxLimit } from '../../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
@@ -8,7 +7,7 @@ import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/fi
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { recordFormats, renderRecords } from '../../terminal/records.ts';
 
 const downHint =
@@ -19,7 +18,7 @@ interface ListFlags extends ConnectionFlags, FilterFlags {
   readonly offset: string;
 }
 
-export function addListCommand(program: Command, io: CommandIo): void {
+export function addListCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('list')
     .argument('[NAME...]', 'list only these services')
@@ -33,10 +32,7 @@ export function addListCommand(program: Command, io: CommandIo): void {
       .option('--offset <COUNT>', 'skip the first COUNT instances', '0'),
     recordFormats,
   )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest list
   $ chora-manifest list billing orchestrator --status serving
   $ chora-manifest list --tag core --version '^2.1' --metadata zone=b -o wide
@@ -45,8 +41,7 @@ Examples:
 
   The addresses of all services that depend on orchestrator:
   $ chora-manifest list --dependency orchestrator -o json | jq -r '.[].interfaces.REST'
-${exitCodesHelp}`,
-    )
+`)
     .action((names: readonly string[], flags: ListFlags) => list(names, flags, io));
 }
 

@@ -1,6 +1,5 @@
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
@@ -20,12 +19,13 @@ import {
 import { collect } from '../../options/flag-values.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandEnded, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { renderData } from '../../terminal/output.ts';
 import { within } from '../../terminal/stop-signals.ts';
 import { terminalUse } from '../locks/terminal-use.ts';
 import { accepting, accepts } from './accepting.ts';
-import { ChildCommand, obstacleTo } from './child-command.ts';
+import { ChildCommand, requireRunnable } from './child-command.ts';
 import { reportEarlyCrash } from './early-crash.ts';
 
 /** A registry that does not respond delays the start of the service, and the exit of this process, by at most this time. */
@@ -76,7 +76,7 @@ interface RegisterFlags extends ConnectionFlags, RecordFlags {
   readonly stopSignal?: string;
 }
 
-export function addRegisterCommand(program: Command, io: CommandIo, trailing: readonly string[]): void {
+export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trailing: readonly string[]): void {
   const command = program
     .command('register')
     .argument('[NAME]', 'name of the service')
@@ -152,10 +152,7 @@ export function addRegisterCommand(program: Command, io: CommandIo, trailing: re
     )
     .optionsGroup('Options:');
   addConnectionOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Start a service and keep it registered while it runs:
   $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --keep-alive -- node server.js
 
@@ -178,14 +175,13 @@ With --keep-alive:
   - With systemd, set KillMode=mixed. Otherwise, your service gets the signal twice.
   - If the registry is not available or rejects the registration, your service starts anyway. It is registered later.
   - If the registration has a mistake, your service does not start.
-${exitCodesHelp}`,
-    )
-    .action((_name: unknown, _command: unknown, flags: RegisterFlags, { args }: Command) => {
+`)
+    .action((_name: unknown, _command: unknown, flags: RegisterFlags, { args }: CommandWithHelp) => {
       const [name, ...others] = args.slice(0, args.length - trailing.length);
       if (others.length > 0) {
         const message = `too many arguments: "${others.join(' ')}"; one NAME is expected`;
         const isSeparatorMissing = flags.keepAlive && trailing.length === 0;
-        throw new CommandError(message, exitCodes.usage, isSeparatorMissing ? separatorHint : null);
+        throw usageError(message, isSeparatorMissing ? separatorHint : null);
       }
       return register(name, trailing, flags, io);
     });
@@ -198,10 +194,10 @@ async function register(
   io: CommandIo,
 ): Promise<void> {
   if (flags.keepAlive && command.length === 0) {
-    throw new CommandError('--keep-alive needs a command, such as: --keep-alive -- node server.js', exitCodes.usage);
+    throw usageError('--keep-alive needs a command, such as: --keep-alive -- node server.js');
   }
   if (!flags.keepAlive && command.length > 0) {
-    throw new CommandError('to run a command, add --keep-alive before --', exitCodes.usage);
+    throw usageError('to run a command, add --keep-alive before --');
   }
   const readyAt = flags.readyAt === undefined ? null : parseReadyAddress(flags.readyAt, flags.keepAlive);
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
@@ -233,17 +229,17 @@ function outlookFor(registration: RegistrationBody, instance: string): string {
 }
 
 function parseReadyAddress(text: string, keepAlive = false): Address {
-  if (!keepAlive) throw new CommandError('--ready-at needs --keep-alive', exitCodes.usage);
+  if (!keepAlive) throw usageError('--ready-at needs --keep-alive');
   if (isAddress(text)) return parseAddress(text);
-  throw new CommandError(`--ready-at must be HOST:PORT, such as localhost:9000, not "${text}"`, exitCodes.usage);
+  throw usageError(`--ready-at must be HOST:PORT, such as localhost:9000, not "${text}"`);
 }
 
 function parseStopSignal({ stopSignal, keepAlive }: RegisterFlags): NodeJS.Signals | undefined {
   if (stopSignal === undefined) return undefined;
-  if (!keepAlive) throw new CommandError('--stop-signal needs --keep-alive', exitCodes.usage);
+  if (!keepAlive) throw usageError('--stop-signal needs --keep-alive');
   const isUsable = Object.hasOwn(constants.signals, stopSignal) && !['SIGKILL', 'SIGSTOP'].includes(stopSignal);
   if (isUsable) return stopSignal as NodeJS.Signals;
-  throw new CommandError(`--stop-signal must be a signal such as SIGQUIT, not "${stopSignal}"`, exitCodes.usage);
+  throw usageError(`--stop-signal must be a signal such as SIGQUIT, not "${stopSignal}"`);
 }
 
 async function runRegistered(
@@ -255,11 +251,7 @@ async function runRegistered(
   io: CommandIo,
 ): Promise<void> {
   const report = (text: string) => io.writeError(`chora-manifest: ${text}\n`);
-  const obstacle = await obstacleTo(command);
-  if (obstacle !== null) {
-    report(obstacle.message);
-    throw new CommandEnded(obstacle.exitCode);
-  }
+  await requireRunnable(command, report);
   // The registration is validated here, because the registry may see it only after the service has started. The schemas
   // are imported on demand, so that other commands start faster.
   (await import('../../options/valid-registration.ts')).validRegistration(registration);
@@ -290,13 +282,10 @@ async function runRegistered(
     };
     // The instance is deregistered before the service gets a stop signal, because a stopping service accepts no new
     // requests.
-    const exitCode = await child.run(command, report, () =>
-      within(
-        deregister().then(() => delay(noticeMs)),
-        signalGraceMs,
-        undefined,
-      ),
-    );
+    const exitCode = await child.run(command, report, async () => {
+      const noticed = deregister().then(() => delay(noticeMs));
+      await within(noticed, signalGraceMs);
+    });
     const reason = child.reasonForEnd(exitCode);
     const tellOfCrash = async (wasRegistered: boolean) => {
       if (wasRegistered || !isCrashReason(readReason(reason))) return;
@@ -306,7 +295,7 @@ async function runRegistered(
       });
     };
     const ended = deregister(exitCode).then(tellOfCrash);
-    await within(ended, registryGraceMs, undefined);
+    await within(ended, registryGraceMs);
     // Closing the client ends the retries of a pending deregistration, so that its failure is reported.
     client.close();
     await ended;
@@ -414,7 +403,7 @@ async function startRegistration(
   };
   const kept = ready === null ? keep() : ready.then(keep);
   const registered = kept.then(({ name, id }) => report(`registered ${name}/${id}`));
-  if (ready === null) await within(Promise.race([registered, firstFailure]), registryGraceMs, undefined);
+  if (ready === null) await within(Promise.race([registered, firstFailure]), registryGraceMs);
   isRunning = true;
   // The rejection is ignored, because the service may end before it is registered.
   registered.catch(() => {});

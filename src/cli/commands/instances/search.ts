@@ -1,10 +1,9 @@
-import type { Command } from 'commander';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { interfacesIn } from '../../terminal/records.ts';
 
@@ -19,7 +18,7 @@ const columns: readonly Column<InstanceRecord>[] = [
   { title: 'DESCRIPTION', value: ({ metadata }) => metadata?.description ?? '' },
 ];
 
-export function addSearchCommand(program: Command, io: CommandIo): void {
+export function addSearchCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('search')
     .argument('<TASK...>', 'what you want to do, in a few words')
@@ -36,14 +35,10 @@ export function addSearchCommand(program: Command, io: CommandIo): void {
     ),
     ['table', 'json', 'yaml', 'name'],
   )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest search send an invoice
   $ chora-manifest search "resize images" --interface MCP --limit 3
-${exitCodesHelp}`,
-    )
+`)
     .action((words: readonly string[], flags: SearchFlags) => search(words.join(' '), flags, io));
 }
 

@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { fetchPages } from '../../../client/calls/pages.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
@@ -12,7 +11,7 @@ import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/fi
 import { once } from '../../options/flag-values.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { colourOfState, notesIn, problemsIn, stateText } from '../../terminal/verdicts.ts';
 
@@ -36,7 +35,7 @@ const minimumColumn: Column<ServiceSummary> = {
   value: ({ verdict }) => String(verdict?.min_up ?? '-'),
 };
 
-export function addServicesCommand(program: Command, io: CommandIo): void {
+export function addServicesCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('services')
     .summary('list the services with their versions')
@@ -50,17 +49,13 @@ export function addServicesCommand(program: Command, io: CommandIo): void {
     once,
   );
   addConnectionOptions(command, ['table', 'json', 'yaml', 'name'])
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest services
   $ chora-manifest services --name bill
 
   The services that run several versions:
   $ chora-manifest services -o json | jq -r '.[] | select(.versions | length > 1) | .name'
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: ServicesFlags) => services(flags, io));
 }
 

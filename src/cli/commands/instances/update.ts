@@ -1,15 +1,15 @@
-import type { Command } from 'commander';
 import type { InstanceUpdate } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { collect, parseInstanceWords } from '../../options/flag-values.ts';
 import { addMetadataOptions, type PropertyFlags, propertiesFrom } from '../../options/record-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { renderData } from '../../terminal/output.ts';
 
 interface UpdateFlags extends ConnectionFlags, PropertyFlags {}
 
-export function addUpdateCommand(program: Command, io: CommandIo): void {
+export function addUpdateCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('update')
     .argument('<NAME>', 'name of the service, or NAME/ID')
@@ -22,17 +22,13 @@ export function addUpdateCommand(program: Command, io: CommandIo): void {
     .option('--version <VERSION>', 'version of the service, such as 2.1.1')
     .option('--interface <TYPE=ADDRESS>', 'interface to add or change; can be repeated', collect);
   addConnectionOptions(addMetadataOptions(command))
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest update billing billing-1 --tag core --tag canary
   $ chora-manifest update billing billing-1 --version 2.1.1 --interface MCP=http://10.0.0.7:9000/mcp
 
   Change one key of the metadata and remove another:
   $ chora-manifest update billing billing-1 --metadata '{"zone": "b", "note": null}'
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string, id: string | undefined, flags: UpdateFlags) =>
       update(...parseInstanceWords(name, id), flags, io),
     );
@@ -41,7 +37,7 @@ ${exitCodesHelp}`,
 async function update(name: string, id: string, flags: UpdateFlags, io: CommandIo): Promise<void> {
   const changes = propertiesFrom(flags);
   if (Object.keys(changes).length === 0) {
-    throw new CommandError('no changes given; use options such as --tag, --version or --metadata', exitCodes.usage);
+    throw usageError('no changes given; use options such as --tag, --version or --metadata');
   }
   const client = await clientFor(flags);
   // The registry validates the changes, and its error names the field.

@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import type { ServiceView } from '../../../client/discovery/service-view.ts';
 import { leastResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../model/queries/query-parameters.ts';
@@ -9,7 +8,8 @@ import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/fi
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable } from '../../terminal/output.ts';
 import { type Exclusions, exclusionsOf, unknownRegionOf } from './excluded-instances.ts';
 
@@ -21,7 +21,7 @@ interface WaitFlags extends AddressFlags, FilterFlags {
   readonly count: string;
 }
 
-export function addWaitCommand(program: Command, io: CommandIo): void {
+export function addWaitCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('wait')
     .argument('<NAME...>', 'services to wait for')
@@ -35,17 +35,13 @@ export function addWaitCommand(program: Command, io: CommandIo): void {
       .option('--count <COUNT>', 'wait for this many instances of each service', '1')
       .option('--timeout <TIME>', 'give up after this time, such as 90s or 5m', '60s'),
   )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest wait orchestrator billing && ./start.sh
   $ chora-manifest wait billing --version '^2' --count 3 --timeout 5m
   $ chora-manifest wait billing --datacenter nearest
 
 The exit code is 6 if a service is not up in time.
-${exitCodesHelp}`,
-    )
+`)
     .action((names: readonly string[], { timeout, ...flags }: WaitFlags) =>
       wait([...new Set(names)], timeout, flags, io),
     );

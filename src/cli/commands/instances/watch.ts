@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
 import { isForcedDrain } from '../../../model/drains/forced.ts';
@@ -9,7 +8,7 @@ import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../.
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Colour, paint, printable, toJson } from '../../terminal/output.ts';
 import { colourOfStatus, instanceState, interfacesIn } from '../../terminal/records.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
@@ -20,7 +19,7 @@ interface WatchFlags extends ConnectionFlags, FilterFlags {
   readonly from?: string;
 }
 
-export function addWatchCommand(program: Command, io: CommandIo): void {
+export function addWatchCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('watch')
     .argument('[NAME...]', 'watch only these services')
@@ -37,10 +36,7 @@ export function addWatchCommand(program: Command, io: CommandIo): void {
       .option('--from <REVISION>', 'show the changes after this revision first'),
     ['lines', 'json'],
   )
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest watch
   $ chora-manifest watch billing orchestrator --initial
 
@@ -60,8 +56,7 @@ Events:
   cluster     an event of the registry itself (--cluster-events); its text follows #, and JSON has it in "cluster_event"
 
 An instance that no longer matches the filters is shown once more, with "matches": false.
-${exitCodesHelp}`,
-    )
+`)
     .action((names: readonly string[], flags: WatchFlags) => watch(names, flags, io));
 }
 

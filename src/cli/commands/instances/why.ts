@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
 import type { Explanation, Fact } from '../../../model/causes/explanation.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import {
   type Column,
   localTime,
@@ -30,7 +30,7 @@ const columns: readonly Column<Fact>[] = [
   { title: 'WHAT HAPPENED', value: factText },
 ];
 
-export function addWhyCommand(program: Command, io: CommandIo): void {
+export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('why')
     .argument('<NAME>', 'name of the service')
@@ -44,15 +44,11 @@ export function addWhyCommand(program: Command, io: CommandIo): void {
     .option('--environment <NAME>', 'consider only the instances of this environment', once)
     .option('--stale', 'also works while the registry has no leader; the latest changes can be missing');
   addConnectionOptions(command, ['lines', 'json', 'yaml'])
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest why billing
   $ chora-manifest why billing --at "yesterday 23:30" --environment production
   $ chora-manifest why billing --json | jq -r .cause
-${exitCodesHelp}`,
-    )
+`)
     .action((name: string, flags: WhyFlags) => why(name, flags, io));
 }
 

@@ -1,13 +1,13 @@
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
-import type { Command } from 'commander';
 import { type HeldLock, LockNotAcquiredError, type LockOptions, type ManifestClient } from '../../../client/index.ts';
 import { claimTtl, maxOwnerCharacters } from '../../../model/locks/locks.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
-import { ChildCommand, obstacleTo } from '../instances/child-command.ts';
+import { CommandEnded, CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
+import { ChildCommand, requireRunnable } from '../instances/child-command.ts';
 import { LockedCommand } from './locked-command.ts';
 import { terminalUse } from './terminal-use.ts';
 
@@ -22,7 +22,7 @@ interface LockFlags extends AddressFlags {
 
 const separatorHint = 'write -- before the command to run, such as: chora-manifest lock report -- ./report.sh';
 
-export function addLockCommand(program: Command, io: CommandIo, trailing: readonly string[]): void {
+export function addLockCommand(program: CommandWithHelp, io: CommandIo, trailing: readonly string[]): void {
   const command = program
     .command('lock')
     .argument('<NAME>', 'name of the lock')
@@ -45,10 +45,7 @@ export function addLockCommand(program: Command, io: CommandIo, trailing: readon
   if (trailing.length === 0) command.showHelpAfterError(`hint: ${separatorHint}`);
   addAddressOptions(command)
     .option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s')
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Run a migration on one machine at a time:
   $ chora-manifest lock migrate -- npm run migrate
 
@@ -63,15 +60,13 @@ While the command runs:
   - Processes that the command leaves behind are ended in the same way before the lock is released.
 
 The exit code is ${exitCodes.notAcquired} if the lock was not acquired, and ${exitCodes.lockLost} if the lock was lost.
-${exitCodesHelp}`,
-    )
-    .action((_name: unknown, _command: unknown, flags: LockFlags, { args }: Command) => {
+`)
+    .action((_name: unknown, _command: unknown, flags: LockFlags, { args }: CommandWithHelp) => {
       const [name, ...others] = args.slice(0, args.length - trailing.length);
-      if (name === undefined) throw new CommandError("missing required argument 'NAME'", exitCodes.usage);
-      if (trailing.length === 0)
-        throw new CommandError('the command to run is missing', exitCodes.usage, separatorHint);
+      if (name === undefined) throw usageError("missing required argument 'NAME'");
+      if (trailing.length === 0) throw usageError('the command to run is missing', separatorHint);
       if (others.length === 0) return lock(name, trailing, flags, io);
-      throw new CommandError(`too many arguments: "${others.join(' ')}"; one NAME is expected`, exitCodes.usage);
+      throw usageError(`too many arguments: "${others.join(' ')}"; one NAME is expected`);
     });
 }
 
@@ -79,11 +74,7 @@ async function lock(name: string, command: readonly string[], flags: LockFlags, 
   const report = (text: string) => io.writeError(`chora-manifest: ${text}\n`);
   const ttlMs = parseTtlMs(flags.ttl);
   const options = { ttl: ttlMs / 1_000, waitMs: waitMsOf(flags.wait), environment: flags.environment };
-  const obstacle = await obstacleTo(command);
-  if (obstacle !== null) {
-    report(obstacle.message);
-    throw new CommandEnded(obstacle.exitCode);
-  }
+  await requireRunnable(command, report);
   using client = await lastingClientFor(flags);
   const terminal = terminalUse();
   const child = new ChildCommand(io.signals, terminal.isShared);
@@ -122,10 +113,7 @@ async function acquire(
 function parseTtlMs(text: string): number {
   const ttlMs = parseDurationMs(text, '--ttl');
   if (ttlMs % 1_000 === 0 && ttlMs >= claimTtl.min * 1_000 && ttlMs <= claimTtl.max * 1_000) return ttlMs;
-  throw new CommandError(
-    `--ttl must be whole seconds from ${claimTtl.min}s to ${claimTtl.max}s, not "${text}"`,
-    exitCodes.usage,
-  );
+  throw usageError(`--ttl must be whole seconds from ${claimTtl.min}s to ${claimTtl.max}s, not "${text}"`);
 }
 
 function waitMsOf(wait: LockFlags['wait']): number | undefined {

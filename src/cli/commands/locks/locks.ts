@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import type { LockKey, LockRecord } from '../../../model/locks/locks.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, localTime, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 interface LocksFlags extends ConnectionFlags, Pick<LockKey, 'environment'> {}
@@ -24,7 +24,7 @@ const columns: readonly Column<LockRecord>[] = [
   { title: 'HOLDER', value: ({ holder }) => holder?.owner ?? '-' },
 ];
 
-export function addLocksCommand(program: Command, io: CommandIo): void {
+export function addLocksCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('locks')
     .argument('[NAME...]', 'name of one lock; after "revoke", the lock to take from its holder')
@@ -37,25 +37,21 @@ export function addLocksCommand(program: Command, io: CommandIo): void {
     )
     .option('--environment <NAME>', 'only the locks of this environment', once);
   addConnectionOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest locks
   $ chora-manifest locks migrate
 
   Stop a command that hangs while it holds a lock:
   $ chora-manifest locks revoke migrate
-${exitCodesHelp}`,
-    )
+`)
     .action((words: readonly string[], flags: LocksFlags) => {
       const isRevoking = words[0] === 'revoke';
       const [name, ...others] = words.slice(isRevoking ? 1 : 0);
       if (others.length > 0) {
-        throw new CommandError(`too many arguments: "${others.join(' ')}"; one NAME is expected`, exitCodes.usage);
+        throw usageError(`too many arguments: "${others.join(' ')}"; one NAME is expected`);
       }
       if (!isRevoking) return list(name, flags, io);
-      if (name === undefined) throw new CommandError("missing required argument 'NAME'", exitCodes.usage);
+      if (name === undefined) throw usageError("missing required argument 'NAME'");
       return revoke(name, flags, io);
     });
 }

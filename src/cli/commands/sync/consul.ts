@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { serversService } from '../../../consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
@@ -6,14 +5,15 @@ import { consulAt } from '../../consul/connect.ts';
 import { collect, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 
 interface ConsulFlags extends SyncFlags {
   readonly service?: readonly string[];
   readonly allowEmpty?: boolean;
 }
 
-export function addSyncConsulCommand(sync: Command, io: CommandIo): void {
+export function addSyncConsulCommand(sync: CommandWithHelp, io: CommandIo): void {
   const command = sync
     .command('consul')
     .argument('<ADDRESS>', "URL of Consul's HTTP API; set CONSUL_HTTP_TOKEN if Consul needs a token")
@@ -25,14 +25,10 @@ export function addSyncConsulCommand(sync: Command, io: CommandIo): void {
     .option('--service <NAME>', 'follow only this service of Consul; can be repeated', collect)
     .option('--allow-empty', 'remove all instances even if the token sees nothing at all in Consul');
   addSyncOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest sync consul ${exampleConsulUrl} --source consul
   $ chora-manifest sync consul ${exampleConsulUrl} --source consul --service web --service billing
-${exitCodesHelp}`,
-    )
+`)
     .action((address: string, flags: ConsulFlags) => {
       const api = consulAt(address, parseDurationMs(flags.timeout, '--timeout'), 'ADDRESS');
       const settings = { source: flags.source, services: parseServices(flags), allowEmpty: flags.allowEmpty === true };
@@ -44,5 +40,5 @@ function parseServices({ service }: ConsulFlags): readonly string[] | undefined 
   const names = withoutCommas(service, '--service');
   const wrong = names?.find((name) => ['', '.', '..', serversService].includes(name));
   if (wrong === undefined) return names && [...new Set(names)];
-  throw new CommandError(`--service must name one of your services in Consul, not "${wrong}"`, exitCodes.usage);
+  throw usageError(`--service must name one of your services in Consul, not "${wrong}"`);
 }

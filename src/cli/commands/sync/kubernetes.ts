@@ -1,4 +1,3 @@
-import type { Command } from 'commander';
 import { watchExpiry } from '../../../client/calls/expiry-warnings.ts';
 import { port } from '../../../config/option-schemas.ts';
 import { type AccessFlags, findCluster, originOf } from '../../../sync/kubernetes/cluster-access.ts';
@@ -9,14 +8,15 @@ import { labels } from '../../../sync/kubernetes/objects.ts';
 import { collect, once, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 
 interface KubernetesFlags extends SyncFlags, AccessFlags {
   readonly namespace?: readonly string[];
   readonly importNamespace?: readonly string[];
 }
 
-export function addKubernetesSync(sync: Command, io: CommandIo): void {
+export function addKubernetesSync(sync: CommandWithHelp, io: CommandIo): void {
   const command = sync
     .command('kubernetes')
     .summary('sync labelled Services with a Kubernetes cluster, in both directions')
@@ -35,17 +35,13 @@ export function addKubernetesSync(sync: Command, io: CommandIo): void {
       parsePort,
     );
   addSyncOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   Export the labelled Services of all namespaces:
   $ chora-manifest sync kubernetes --source prod-a
 
   Export from one namespace, and import into it:
   $ chora-manifest sync kubernetes --source prod-a --namespace shop --import-namespace shop
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: KubernetesFlags) => syncKubernetes(flags, io));
 }
 
@@ -76,7 +72,7 @@ async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<vo
 function parsePort(text: string): number {
   const { data } = port.safeParse(text);
   if (data !== undefined) return data;
-  throw new CommandError(`--probe-port must be a port number from 1 to 65535, not "${text}"`, exitCodes.usage);
+  throw usageError(`--probe-port must be a port number from 1 to 65535, not "${text}"`);
 }
 
 /** Kubernetes lists nothing for an impossible name, so such a name would remove instances without an error. */
@@ -84,8 +80,7 @@ function parseNamespaces(given: readonly string[] | undefined, flag: string): st
   const names = [...new Set(withoutCommas(given, flag))];
   const wrong = names.find((name) => !/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name));
   if (wrong === undefined) return names;
-  throw new CommandError(
+  throw usageError(
     `${flag} must be the name of a namespace, with lowercase letters, digits and hyphens, not "${wrong}"`,
-    exitCodes.usage,
   );
 }

@@ -1,5 +1,4 @@
 import { getHeapStatistics } from 'node:v8';
-import type { Command } from 'commander';
 import { isUntrusted } from '../../../client/calls/call-errors.ts';
 import { environmentProblem, environmentSpelled } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -16,7 +15,8 @@ import { collect, once, parseDurationMs, parseWholeNumber, withoutCommas } from 
 import { checkRegions, connectToRegion, deriveSourceName, type PeerRegionFlags } from '../../sync/peer-region.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, commandErrorOf, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 
 interface RegionFlags extends Omit<SyncFlags, 'source'>, PeerRegionFlags {
   readonly source?: string;
@@ -29,7 +29,7 @@ interface RegionFlags extends Omit<SyncFlags, 'source'>, PeerRegionFlags {
 /** The program itself and its buffers need this much of the heap. */
 const programBytes = 96 * 1024 * 1024;
 
-export function addRegionSync(sync: Command, io: CommandIo): void {
+export function addRegionSync(sync: CommandWithHelp, io: CommandIo): void {
   const command = sync
     .command('manifest')
     .argument('<URLS>', 'REST addresses of members of the peer region, separated by commas')
@@ -51,14 +51,10 @@ export function addRegionSync(sync: Command, io: CommandIo): void {
     .option('--max-instances <N>', 'copy at most this many instances (default: as many as fit the heap)', once);
   const sourceHelp = "name of the peer region in this registry (default: the peer region's --datacenter)";
   addSyncOptions(command, { sourceHelp, unknownAfter: `${defaultUnknownAfter}s` })
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest sync manifest http://us-1.internal:8500,http://us-2.internal:8500 --source us
   $ chora-manifest sync manifest https://us-1.internal:8500 --source us --from-ca us.pem --from-token-file us.token
-${exitCodesHelp}`,
-    )
+`)
     .action((urls: string, flags: RegionFlags) => syncRegion(urls, flags, io));
 }
 
@@ -71,7 +67,7 @@ async function syncRegion(urls: string, flags: RegionFlags, io: CommandIo): Prom
   };
   if (flags.source !== undefined && datacenterKeywords.includes(flags.source)) {
     const message = `--source cannot be "${flags.source}", because the filter datacenter gives that word another meaning`;
-    throw new CommandError(message, exitCodes.usage);
+    throw usageError(message);
   }
   const region = await connectToRegion(urls, flags, parseDurationMs(flags.timeout, '--timeout'));
   try {
@@ -117,16 +113,13 @@ function limitsOf({ maxInstances }: RegionFlags): { readonly maxInstances: numbe
 function parseDistance({ distance }: RegionFlags): number {
   const number = /^\d+$/.test(distance) ? Number(distance) : 0;
   if (number >= 1 && number <= maxDistance) return number;
-  throw new CommandError(
-    `--distance must be a whole number from 1 to ${maxDistance}, not "${distance}"`,
-    exitCodes.usage,
-  );
+  throw usageError(`--distance must be a whole number from 1 to ${maxDistance}, not "${distance}"`);
 }
 
 function parseEnvironment({ environment }: RegionFlags): string | undefined {
   const spelled = environmentSpelled(environment);
   if (environment === undefined || spelled) return spelled;
-  throw new CommandError(`--environment ${environmentProblem(environment)}`, exitCodes.usage);
+  throw usageError(`--environment ${environmentProblem(environment)}`);
 }
 
 function parseServices({ service }: RegionFlags): readonly string[] | undefined {
@@ -134,8 +127,7 @@ function parseServices({ service }: RegionFlags): readonly string[] | undefined 
   const wrong = names?.find((name) => name === membersService || !serviceName.safeParse(name).success);
   if (wrong === undefined) return names && [...new Set(names)];
   const question = nameQuestion(wrong);
-  throw new CommandError(
+  throw usageError(
     `--service must name one of your services, such as billing, not "${wrong}"${question && `.${question}`}`,
-    exitCodes.usage,
   );
 }

@@ -1,10 +1,9 @@
-import type { Command } from 'commander';
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { defaultDistance, localDatacenter } from '../../../model/regions/datacenters.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, renderData, renderTable } from '../../terminal/output.ts';
 import { omissionsOf, stateColours } from './sources.ts';
 
@@ -28,7 +27,7 @@ const columns: readonly Column<Region>[] = [
   { title: 'AGE', value: ({ age }) => (age === null ? '-' : ageText(age)) },
 ];
 
-export function addRegionsCommand(program: Command, io: CommandIo): void {
+export function addRegionsCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('regions')
     .summary('list this region and the regions that it copies')
@@ -37,14 +36,10 @@ export function addRegionsCommand(program: Command, io: CommandIo): void {
         'last known to equal that region. "sync manifest" adds a region, and "sources delete NAME" removes one.',
     );
   addConnectionOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest regions
   $ chora-manifest list --datacenter us
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: ConnectionFlags) => list(flags, io));
 }
 

@@ -1,10 +1,10 @@
-import type { Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, localTime, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 export const stateColours = { current: 'green', behind: 'yellow', stale: 'red' } as const;
@@ -28,7 +28,7 @@ export function omissionsOf(sources: readonly Pick<SourceRecord, 'name' | 'omitt
   return lines.join('');
 }
 
-export function addSourcesCommand(program: Command, io: CommandIo): void {
+export function addSourcesCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('sources')
     .argument('[delete]', 'remove a source and its instances')
@@ -40,22 +40,18 @@ export function addSourcesCommand(program: Command, io: CommandIo): void {
         'removes a source with all its instances. Stop its syncs first.',
     );
   addConnectionOptions(command)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest sources
   $ chora-manifest list --source prod-a
   $ chora-manifest sources delete prod-a
-${exitCodesHelp}`,
-    )
+`)
     .action((action: string | undefined, name: string | undefined, flags: ConnectionFlags) => {
       if (action === undefined) return list(flags, io);
       if (action !== 'delete') {
         const advice = 'run "chora-manifest sources" to list the sources, or "chora-manifest sources delete NAME"';
-        throw new CommandError(`unknown action '${action}'`, exitCodes.usage, advice);
+        throw usageError(`unknown action '${action}'`, advice);
       }
-      if (name === undefined) throw new CommandError("missing required argument 'NAME'", exitCodes.usage);
+      if (name === undefined) throw usageError("missing required argument 'NAME'");
       return remove(name, flags, io);
     });
 }

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { addressesOf } from '../../../base/own-address.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -88,9 +88,4 @@ function shuffled(addresses: Iterable<string>): string[] {
 async function ipsOf(host: string, resolve: Resolve): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   return host === 'localhost' ? ['127.0.0.1'] : resolve(host);
-}
-
-async function addressesOf(host: string): Promise<readonly string[]> {
-  const found = await lookup(host, { all: true }).catch(() => []);
-  return found.map(({ address }) => address);
 }

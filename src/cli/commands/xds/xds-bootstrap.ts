@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { bearerToken } from '../../../client/calls/token.ts';
 import { isHostAndPort } from '../../../config/option-schemas.ts';
 import {
@@ -14,7 +14,8 @@ import {
 import { parseDurationMs } from '../../options/flag-values.ts';
 import { needsToken } from '../../options/member-token.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
+import type { CommandWithHelp } from '../../terminal/help.ts';
 import { outputOption } from '../../terminal/output.ts';
 import { buildServerUri, type ServerUri } from './server-uri.ts';
 
@@ -32,7 +33,7 @@ interface Target extends ServerUri {
   readonly hasTls: boolean;
 }
 
-export function addXdsBootstrapCommand(program: Command, io: CommandIo): void {
+export function addXdsBootstrapCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('xds-bootstrap')
     .summary('print the file with which gRPC clients find services')
@@ -63,18 +64,14 @@ export function addXdsBootstrapCommand(program: Command, io: CommandIo): void {
     )
     .option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s');
   addAddressOptions(command, () => command.opts().gateway === undefined)
-    .addHelpText(
-      'after',
-      `
-Examples:
+    .addExamples(`
   $ chora-manifest xds-bootstrap > xds.json
   $ chora-manifest xds-bootstrap --node-id orders-1 --region eu --server manifest.internal:8502
   $ chora-manifest xds-bootstrap --server manifest.internal:8502 --ca ca.pem --client-token-file reader.token
   $ chora-manifest xds-bootstrap --gateway 8702
 
 Start the client with GRPC_XDS_BOOTSTRAP set to the path of the file.
-${exitCodesHelp}`,
-    )
+`)
     .action((flags: BootstrapFlags) => printBootstrap(flags, io));
 }
 
@@ -110,11 +107,11 @@ function givenTarget(flags: BootstrapFlags): Target | null {
   const { server, gateway, clientCa } = flags;
   if (gateway !== undefined) {
     const uri = /^\d+$/.test(gateway) ? `127.0.0.1:${gateway}` : gateway;
-    if (!isAddress(uri)) throw invalid('--gateway must be PORT or HOST:PORT, such as 8702');
+    if (!isAddress(uri)) throw usageError('--gateway must be PORT or HOST:PORT, such as 8702');
     return { uri, hasTls: Boolean(clientCa), hints: [] };
   }
   if (server === undefined) return null;
-  if (!isAddress(server)) throw invalid('--server must be one HOST:PORT, such as manifest.internal:8502');
+  if (!isAddress(server)) throw usageError('--server must be one HOST:PORT, such as manifest.internal:8502');
   // The CA is read only to report a file that cannot be used.
   readCa(flags);
   return { uri: server, hasTls: usesTls(flags), hints: [] };
@@ -150,5 +147,3 @@ function tlsHints(hasCaFile: boolean): readonly string[] {
 const usesTls = ({ url, clientCa }: BootstrapFlags): boolean => Boolean(clientCa) || /https:/i.test(url);
 
 const isAddress = (text: string): boolean => isHostAndPort(text) && !/[,/]/.test(text);
-
-const invalid = (message: string): CommandError => new CommandError(message, exitCodes.usage);

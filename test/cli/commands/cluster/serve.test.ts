@@ -133,13 +133,13 @@ describe('signals to stop', () => {
 });
 
 describe('waiting with a limit', () => {
-  it('gives what the work gives when it is in time', async () => {
-    expect(await within(Promise.resolve('done'), 60_000, 'late')).toBe('done');
-    await expect(within(Promise.reject(new Error('failed')), 60_000, 'late')).rejects.toThrow('failed');
+  it('reports the success or the failure of work that ends in time', async () => {
+    expect(await within(Promise.resolve('done'), 60_000)).toBe(true);
+    await expect(within(Promise.reject(new Error('failed')), 60_000)).rejects.toThrow('failed');
   });
 
   it('does not wait for work without end', async () => {
-    expect(await within(new Promise(() => {}), 1, 'late')).toBe('late');
+    expect(await within(new Promise(() => {}), 1)).toBe(false);
   });
 });
 
