@@ -40,3 +40,9 @@ export interface Permissions {
 export function onlyMembers(): RegistryError {
   return new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
 }
+
+/** Returns a service that only members have. @throws RegistryError `not_found` in a gateway */
+export function ofMember<Service>(service: Service | undefined): Service {
+  if (service) return service;
+  throw onlyMembers();
+}

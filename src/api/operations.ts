@@ -1,7 +1,7 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { CatalogRegistration, CatalogRemoval } from '../consul/catalog-requests.ts';
 import type { CheckDefinition, ConsulDefinition } from '../consul/definitions.ts';
-import { type AuditService, lockRevocation } from '../model/access/audit.ts';
+import { lockRevocation } from '../model/access/audit.ts';
 import { invitationTarget } from '../model/access/invitations.ts';
 import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
@@ -23,7 +23,7 @@ import type {
   ListQuery,
   ServedOptions,
 } from '../model/service.ts';
-import type { IdentityRecord, TokenService } from '../model/tokens.ts';
+import type { IdentityRecord } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../model/validation/token-request.ts';
 import type { Subscriber } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
@@ -33,21 +33,14 @@ import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
-import { changeSource, deleteSource, openSource, requireSources } from './access/source-calls.ts';
+import { changeSource, requireSources, withinRights } from './access/source-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
-import type { Invitation, OperatorService } from './api-options.ts';
+import type { Invitation } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
-import {
-  caOfInvitation,
-  enrolNode,
-  inviteNodes,
-  listNodeInvitations,
-  removeNode,
-  requireNodeInvitations,
-} from './nodes/enrolment-calls.ts';
-import { onlyMembers, type Permissions, type Services } from './operation-context.ts';
+import { caOfInvitation, enrolNode, inviteNodes, listNodeInvitations, removeNode } from './nodes/enrolment-calls.ts';
+import { ofMember, onlyMembers, type Permissions, type Services } from './operation-context.ts';
 import { ConsulAgent } from './operations/consul-agent.ts';
 import { ConsulCatalog } from './operations/consul-catalog.ts';
 import { memoryOfSteps, readKeys, transact } from './operations/key-calls.ts';
@@ -124,7 +117,7 @@ const ofLock = <Out>(run: Work<unknown, Out>['run'], inItsLane = write): Operati
 
 /** Defines a write to a source, for which the caller needs the right for the source's name. */
 const ofSource = <Out>(run: Work<unknown, Out>['run']): Operation<unknown, Out> => ({
-  ...write(run),
+  ...write((services, input: unknown, options, caller) => run(services, input, withinRights(options, caller), caller)),
   subject: 'source',
 });
 
@@ -193,9 +186,9 @@ export const operations = {
   awaitClaim: watch(awaitClaim),
   locks: read((services, query: LocksQuery, options) => requireLocks(services).list(query, options)),
 
-  openSource: ofSource(openSource),
+  openSource: ofSource((services, input, options) => requireSources(services).open(input, options)),
   changeSource: ofSource(changeSource),
-  deleteSource: ofSource(deleteSource),
+  deleteSource: ofSource((services, input, options) => requireSources(services).delete(input, options)),
   sources: read((services, _, options) => requireSources(services).list(options)),
 
   registerConsulService: write((services, input: AgentRegistration | CatalogRegistration, options, caller) =>
@@ -266,7 +259,7 @@ export const operations = {
   figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
   whoAmI: monitoring((services, _input, options, { identity }): Eventually<IdentityRecord> => {
     if (services.whoAmI) return services.whoAmI(options);
-    requireTokens(services);
+    if (!services.tokens) throw onlyMembers();
     return toIdentityRecord(identity);
   }),
   metrics: monitoring(async (services, _, options) => {
@@ -285,30 +278,30 @@ export const operations = {
   describe: probe(() => {}),
 
   /** The audit gets its entry before the first byte is sent, so a download that breaks off is recorded too. */
-  backUp: backup(reads('backup'), (services) => requireOperator(services).backUp()),
+  backUp: backup(reads('backup'), ({ operator }) => ofMember(operator).backUp()),
   invite: admin<unknown, Invitation>(
     changes(
       'invite-member',
       (request, made) => made && invitationTarget(made.node, made.id, parseInvitationRequest(request).replaces),
     ),
     (services, request, _options, { identity }) =>
-      requireOperator(services).invite(parseInvitationRequest(request), identity),
+      ofMember(services.operator).invite(parseInvitationRequest(request), identity),
   ),
-  invitations: admin(reads('list-invitations'), (services) => requireOperator(services).invitations()),
-  revokeInvitation: admin(changes('revoke-invitation', itself), (services, id: string) =>
-    requireOperator(services).revokeInvitation(id),
+  invitations: admin(reads('list-invitations'), ({ operator }) => ofMember(operator).invitations()),
+  revokeInvitation: admin(changes('revoke-invitation', itself), ({ operator }, id: string) =>
+    ofMember(operator).revokeInvitation(id),
   ),
-  removeMember: admin(changes('remove-member', itself), (services, id: string) =>
-    requireOperator(services).removeMember(id),
+  removeMember: admin(changes('remove-member', itself), ({ operator }, id: string) =>
+    ofMember(operator).removeMember(id),
   ),
-  moveLeadership: admin(changes('move-leadership', itself), (services, to: string) =>
-    requireOperator(services).moveLeadership(to),
+  moveLeadership: admin(changes('move-leadership', itself), ({ operator }, to: string) =>
+    ofMember(operator).moveLeadership(to),
   ),
-  drainMember: admin(changes('drain-member', itself), (services, id: string) =>
-    requireOperator(services).drainMember(id, true),
+  drainMember: admin(changes('drain-member', itself), ({ operator }, id: string) =>
+    ofMember(operator).drainMember(id, true),
   ),
-  undrainMember: admin(changes('undrain-member', itself), (services, id: string) =>
-    requireOperator(services).drainMember(id, false),
+  undrainMember: admin(changes('undrain-member', itself), ({ operator }, id: string) =>
+    ofMember(operator).drainMember(id, false),
   ),
 
   inviteNodes: admin<unknown, CreatedNodeInvitation>(
@@ -316,8 +309,8 @@ export const operations = {
     inviteNodes,
   ),
   nodeInvitations: admin(reads('list-node-invitations'), listNodeInvitations),
-  revokeNodeInvitation: admin(changes('revoke-node-invitation', itself), (services, id: string) =>
-    requireNodeInvitations(services).revoke(id),
+  revokeNodeInvitation: admin(changes('revoke-node-invitation', itself), ({ nodeInvitations }, id: string) =>
+    ofMember(nodeInvitations).revoke(id),
   ),
   /** A new host has no token yet. Its invitation takes the place of a right. */
   caOfInvitation: inLane('none', 'request')(caOfInvitation),
@@ -328,7 +321,7 @@ export const operations = {
     changes('create-token', nameIn),
     async (services, request: unknown, { client = '' }, { identity }) => {
       const token = newToken();
-      const record = await requireTokens(services).create(
+      const record = await ofMember(services.tokens).create(
         parseTokenRequest(request),
         hashOf(token),
         actorOf(identity, client),
@@ -339,20 +332,20 @@ export const operations = {
   updateToken: admin(
     changes('update-token', nameIn),
     (services, { name, body }: { name: string; body: unknown }, { client = '' }, { identity }) =>
-      requireTokens(services).update(
+      ofMember(services.tokens).update(
         parseRequest(tokenName, name, 'The name'),
         parseRequest(tokenUpdate, body),
         actorOf(identity, client),
       ),
   ),
   deleteToken: admin(changes('delete-token', itself), (services, name: string, { client = '' }, { identity }) =>
-    requireTokens(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
+    ofMember(services.tokens).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
   ),
-  tokens: admin(reads('list-tokens'), async (services) => ({ tokens: await requireTokens(services).list() })),
-  tokenChanges: admin(reads('read-token-history'), async (services) => ({
-    changes: await requireTokens(services).changes(),
+  tokens: admin(reads('list-tokens'), async ({ tokens }) => ({ tokens: await ofMember(tokens).list() })),
+  tokenChanges: admin(reads('read-token-history'), async ({ tokens }) => ({
+    changes: await ofMember(tokens).changes(),
   })),
-  audit: admin(reads('read-audit'), (services, query: unknown) => requireAudit(services).read(parseAuditQuery(query))),
+  audit: admin(reads('read-audit'), ({ audit }, query: unknown) => ofMember(audit).read(parseAuditQuery(query))),
 } as const;
 
 function itself(name: string): string {
@@ -371,22 +364,6 @@ export function throwIfDenied(error: RegistryError): void {
   if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
 }
 
-function requireTokens({ tokens }: Services): TokenService {
-  if (tokens) return tokens;
-  throw onlyMembers();
-}
-
-function requireAudit({ audit }: Services): AuditService {
-  if (audit) return audit;
-  throw onlyMembers();
-}
-
 function requireCompat({ compat }: Services): CompatService {
-  if (compat) return compat.service;
-  throw onlyMembers();
-}
-
-function requireOperator({ operator }: Services): OperatorService {
-  if (operator) return operator;
-  throw onlyMembers();
+  return ofMember(compat).service;
 }

@@ -1,8 +1,8 @@
 import { agentCheckId, maxNodeMetaBytes } from '../model/nodes/nodes.ts';
-import { checkJson } from '../model/validation/json-values.ts';
 import {
   type CheckDefinition,
   type ConsulDefinition,
+  fieldsOfBody,
   lineIn,
   parseCheckDefinition,
   parseMeta,
@@ -10,7 +10,7 @@ import {
   refuseUnspecifiedAddress,
 } from './definitions.ts';
 import type { ExternalNode } from './external-nodes.ts';
-import { Fields, invalid } from './fields.ts';
+import { type Fields, invalid } from './fields.ts';
 import { durationText } from './go-duration.ts';
 import * as known from './known-fields.ts';
 
@@ -47,8 +47,7 @@ export interface CatalogRemoval extends OfNode {
 
 /** @throws RegistryError `validation_error`, or `not_found` for a feature of Consul that Manifest does not have */
 export function parseCatalogRegistration(body: unknown): CatalogRegistration {
-  checkJson(body);
-  const fields = new Fields(body, known.catalogRegistrationFields);
+  const fields = fieldsOfBody(body, known.catalogRegistrationFields);
   const ofNode = parseNode(fields);
   const all = [
     ...(fields.has('Check') ? [fields.object('Check', known.catalogCheckFields)] : []),
@@ -82,8 +81,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
 
 /** @throws RegistryError `validation_error` */
 export function parseCatalogRemoval(body: unknown): CatalogRemoval {
-  checkJson(body);
-  const fields = new Fields(body, known.catalogRemovalFields);
+  const fields = fieldsOfBody(body, known.catalogRemovalFields);
   return { ...parseNode(fields), serviceId: fields.text('ServiceID'), checkId: fields.text('CheckID') };
 }
 

@@ -139,7 +139,7 @@ export function refuseUnspecifiedAddress(address: string, owner: 'service' | 'no
     throw invalid(`Invalid ${owner} address. Use the address at which clients reach the machine.`);
 }
 
-function fieldsOfBody(body: unknown, names: readonly string[]): Fields {
+export function fieldsOfBody(body: unknown, names: readonly string[]): Fields {
   checkJson(body);
   return new Fields(body, names);
 }

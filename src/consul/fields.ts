@@ -1,4 +1,5 @@
 import { RegistryError } from '../model/errors.ts';
+import { isObject, plain } from './file-definitions.ts';
 import { secondsOf } from './go-duration.ts';
 import { refuseOtherNamespace } from './namespaces.ts';
 
@@ -127,16 +128,8 @@ function unknownField(key: string, known: readonly string[], path: string): Regi
   return invalid(`Request decode failed: json: unknown field ${JSON.stringify(key.slice(0, 100))}${place}. ${advice}`);
 }
 
-function plain(key: string): string {
-  return key.toLowerCase().replaceAll('_', '');
-}
-
 function isZero(value: unknown): boolean {
   return !value || (typeof value === 'object' && Object.values(value).every(isZero));
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isText(value: unknown): value is string {

@@ -56,3 +56,7 @@ export const catalogCheckFields = names(
 export const catalogProbeFields = embeddedCheckFields.filter(
   (field) => !names('CheckID Name Notes Status ServiceID').includes(field),
 );
+
+export const sessionFields = names(
+  'Name Node TTL LockDelay Behavior Checks NodeChecks ServiceChecks Namespace Partition',
+);

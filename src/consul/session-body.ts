@@ -4,6 +4,7 @@ import { maxChecksPerSession, type SessionRequest } from '../model/keys/sessions
 import { agentCheckId } from '../model/nodes/nodes.ts';
 import { Fields, invalid } from './fields.ts';
 import { secondsOf } from './go-duration.ts';
+import { sessionFields } from './known-fields.ts';
 
 /** The fields of the body, with the right types but with unchecked values. */
 export interface SessionBody {
@@ -18,18 +19,6 @@ export interface SessionBody {
 
 export type SessionTerms = Pick<SessionRequest, 'name' | 'ttlText' | 'lifeMs' | 'lockDelayNs' | 'behavior'>;
 
-const knownFields = [
-  'Name',
-  'Node',
-  'TTL',
-  'LockDelay',
-  'Behavior',
-  'Checks',
-  'NodeChecks',
-  'ServiceChecks',
-  'Namespace',
-  'Partition',
-];
 const [minTtlSeconds, maxTtlSeconds] = [10, 24 * 3_600];
 const defaultLockDelayNs = 15e9;
 
@@ -41,8 +30,8 @@ export function parseSessionBody(body: unknown): SessionBody {
   const sent = body ?? {};
   if (typeof sent !== 'object' || Array.isArray(sent)) throw invalid('The body must be a JSON object.');
   // Consul ignores unknown fields here, and some clients send a whole session with its ID and indexes.
-  const entries = Object.entries(sent).filter(([key]) => knownFields.some((name) => isSame(name, key)));
-  const fields = new Fields(Object.fromEntries(entries), knownFields);
+  const entries = Object.entries(sent).filter(([key]) => sessionFields.some((name) => isSame(name, key)));
+  const fields = new Fields(Object.fromEntries(entries), sessionFields);
   const checks = fields.texts('Checks');
   // In Consul, an empty `Checks` also removes the default of `NodeChecks`.
   const hasDefault = !fields.isSet('NodeChecks') && !(fields.isSet('Checks') && checks.length === 0);

@@ -20,10 +20,6 @@ export interface AwaitClaimRequest extends Omit<ClaimWait, 'wait_seconds'> {
   readonly wait?: number | undefined;
 }
 
-export interface ReleaseClaimResponse {
-  readonly released: boolean;
-}
-
 export interface RevokeLockResponse {
   readonly lock: LockRecord;
 }

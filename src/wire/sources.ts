@@ -16,10 +16,6 @@ export interface OpenSourceResponse extends Omit<OpenSourceResult, 'source'> {
   readonly source: SourceMessage;
 }
 
-export interface DeleteSourceResponse {
-  readonly removed: number;
-}
-
 export interface ListSourcesRequest {
   readonly consistency?: string | undefined;
 }

@@ -10,6 +10,7 @@ import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { type Operation, operations } from '../../src/api/operations.ts';
 import type { ApiEndpoint } from '../../src/api/rest/contract/endpoint.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
+import { andThen } from '../../src/base/eventually.ts';
 import { destroySession } from '../http2/destroy-session.ts';
 import { endpoints as allEndpoints, methods as allMethods, messageFor, pathOf } from './all-operations.ts';
 import { validRegistration } from './bad-input-cases.ts';
@@ -268,12 +269,12 @@ function caller(token: string | null, socket: Caller['socket'] = { remoteAddress
 test('the old and the new token are accepted while they are being replaced, and a cluster secret never is', () => {
   const access = new Access({ authToken: ['old', 'new'], operator: operatorFor(['old', 'new']) });
   for (const token of ['old', 'new']) {
-    expect(() => access.check('write', caller(token))).not.toThrow();
-    expect(() => access.check('admin', caller(adminTokenOf(token)))).not.toThrow();
-    expect(() => access.check('admin', caller(token))).toThrow(/^The admin token is wrong/);
+    expect(() => checkRight(access, 'write', caller(token))).not.toThrow();
+    expect(() => checkRight(access, 'admin', caller(adminTokenOf(token)))).not.toThrow();
+    expect(() => checkRight(access, 'admin', caller(token))).toThrow(/^The admin token is wrong/);
   }
-  for (const token of ['old,new', 'oldnew']) expect(() => access.check('write', caller(token))).toThrow('wrong');
-  expect(() => access.check('admin', caller(null))).toThrow(/requires the admin token.* Name the file/);
+  for (const token of ['old,new', 'oldnew']) expect(() => checkRight(access, 'write', caller(token))).toThrow('wrong');
+  expect(() => checkRight(access, 'admin', caller(null))).toThrow(/requires the admin token.* Name the file/);
 });
 
 test.each([
@@ -292,7 +293,8 @@ test.each([
   (remoteAddress, listensOnOneAddress, isOperator) => {
     const access = new Access({ authToken: null, operator: { ...operatorFor(null), listensOnOneAddress } });
     const check = () =>
-      access.check(
+      checkRight(
+        access,
         'admin',
         caller(null, { remoteAddress, localAddress: remoteAddress && '10.0.0.1' } as Caller['socket']),
       );
@@ -323,3 +325,7 @@ test('reports the client of each heartbeat without a valid token, over REST and 
     await grpc.close();
   }
 });
+
+function checkRight(access: Access, right: Right, caller: Caller): unknown {
+  return andThen(access.identify(right, caller), (identity) => access.authorize(right, identity, caller, false));
+}

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { andThen, type Eventually } from '../../base/eventually.ts';
+import type { Eventually } from '../../base/eventually.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
@@ -56,14 +56,9 @@ export class Access {
   }
 
   /**
-   * @param isRenewal whether the caller only renews leases
+   * Finds out who calls. The identity may have expired or lack the right, so pass it to `authorize`.
    * @throws RegistryError `unauthorized` or `forbidden`; `service_unavailable` if this member cannot tell
    */
-  check(right: Right, caller: Caller, isRenewal = false): Eventually<Identity> {
-    return andThen(this.identify(right, caller), (identity) => this.authorize(right, identity, caller, isRenewal));
-  }
-
-  /** The first step of `check`, which finds out who calls. The identity may have expired, or lack the right. */
   identify(right: Right, caller: Caller): Eventually<Identity> {
     if (right === 'none') return this.anonymous;
     if (this.#options.tls?.allowsPlaintext === false && !caller.socket.encrypted) throw plaintext();
@@ -129,7 +124,7 @@ export class Access {
     return lacksRight(identity, `change this ${subject}`, { field: 'name', value: name.slice(0, 100) });
   }
 
-  /** The second step of `check`, which throws unless the identity is valid and has the right. */
+  /** Throws unless the identity is valid and has the right. @param isRenewal whether the caller only renews leases */
   authorize(right: Right, identity: Identity, caller: Caller, isRenewal: boolean): Identity {
     if (right === 'none') return identity;
     const end = this.endOf(identity, isRenewal);

@@ -28,30 +28,12 @@ export async function changeSource(
   const put = withoutRefused(change.put, (each) => allowed(each, services, caller), refused);
   const sources = requireSources(services);
   const apply = sources.applyChange ?? sources.change;
-  const result = await apply.call(sources, { ...change, put }, withinRights(options, caller));
+  const result = await apply.call(sources, { ...change, put }, options);
   return { ...result, refused: [...refused, ...result.refused] };
 }
 
-export function openSource(
-  services: Services,
-  input: unknown,
-  options: ServedOptions,
-  caller: Permissions,
-): ReturnType<SourceService['open']> {
-  return requireSources(services).open(input, withinRights(options, caller));
-}
-
-export function deleteSource(
-  services: Services,
-  input: unknown,
-  options: ServedOptions,
-  caller: Permissions,
-): ReturnType<SourceService['delete']> {
-  return requireSources(services).delete(input, withinRights(options, caller));
-}
-
 /** A source has instances of many services, so its writes may touch each environment that the caller has for any. */
-function withinRights(options: ServedOptions, { identity }: Permissions): ServedOptions {
+export function withinRights(options: ServedOptions, { identity }: Permissions): ServedOptions {
   return { ...options, environments: environmentsOfAnyService(identity) };
 }
 

@@ -1,5 +1,5 @@
 import { isIP, isIPv6 } from 'node:net';
-import { nodeIdOf } from '../../consul/agent-api.ts';
+import { type AgentServiceHealth, nodeIdOf, serviceHealthOf } from '../../consul/agent-api.ts';
 import type { CheckState } from '../../model/checks/checks.ts';
 import { type ConsulCheck, isPartOfNode } from '../../model/compat.ts';
 import { type IndexOrigin, indexOfRevision } from '../../model/consul/indexes.ts';
@@ -223,4 +223,8 @@ export function toHealthEntry(entry: CatalogEntry) {
 
 export function allChecksOf(entry: CatalogEntry): HealthCheck[] {
   return [...toNodeChecks(entry), ...toServiceChecks(entry)];
+}
+
+export function toServiceHealth(entry: CatalogEntry): AgentServiceHealth {
+  return serviceHealthOf(toRegisteredService(entry), toServiceChecks(entry));
 }

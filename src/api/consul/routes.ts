@@ -1,7 +1,8 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../base/eventually.ts';
-import { consulVersion, defaultReason, unknown } from '../../consul/agent-api.ts';
+import { agentHealthResponse, consulVersion, defaultReason, unknown } from '../../consul/agent-api.ts';
+import { parseCatalogRegistration, parseCatalogRemoval } from '../../consul/catalog-requests.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../consul/definitions.ts';
 import { scopeOfService } from '../../consul/members-alias.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
@@ -14,8 +15,6 @@ import type { MemberStatus } from '../../model/service.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
-import { sendAgentHealth } from './agent-health.ts';
-import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
 import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
@@ -206,7 +205,10 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
         const [id, name] = by === 'id' ? [wanted, undefined] : [undefined, wanted];
         const own = { name, filter: '', nodeMeta: [] };
         const found = await list(request, reply, ofAgent(request, id), forms.agentHealth, own);
-        sendAgentHealth(request, reply, by, wanted, JSON.parse(String(found)));
+        const wish = { format: valuesOf(request, 'format')[0], accept: request.headers.accept };
+        const { status, headers, body } = agentHealthResponse(by, wanted, JSON.parse(String(found)), wish);
+        for (const [header, value] of Object.entries(headers)) reply.header(header, value);
+        reply.status(status).send(Buffer.from(body));
       }),
     ),
     read('/agent/services', (request, reply) => list(request, reply, ofAgent(request), forms.agentServices)),
@@ -269,14 +271,28 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       reply.send();
     }),
     route('PUT', '/catalog/register', operations.registerConsulService, async (request, reply) => {
-      await registerInCatalog(request, options);
+      // The node's `ID` and `TaggedAddresses` are ignored.
+      const input = parseCatalogRegistration(request.body);
+      requireDatacenter(request, input.datacenter, options);
+      await request.call.run(operations.registerConsulService, input);
       sendJson(reply, true);
     }),
     route('PUT', '/catalog/deregister', operations.deregisterConsulNode, async (request, reply) => {
-      await deregisterFromCatalog(request, options);
+      const { datacenter, ...input } = parseCatalogRemoval(request.body);
+      requireDatacenter(request, datacenter, options);
+      await request.call.run(operations.deregisterConsulNode, input);
       sendJson(reply, true);
     }),
   ];
+}
+
+/** A write that was meant for another datacenter must not change this one. */
+function requireDatacenter(request: RestRequest, inBody: string, { datacenter }: CompatOptions): void {
+  if ([inBody, ...valuesOf(request, 'dc')].every((named) => named === '' || named === datacenter)) return;
+  throw new RegistryError(
+    'service_unavailable',
+    `No path to datacenter. This cluster is the datacenter "${datacenter}". Omit Datacenter and ?dc, or start the members with another --datacenter.`,
+  );
 }
 
 /** Consul has no such route. Only host agents call it, so its errors have Manifest's own form. */

@@ -15,7 +15,6 @@ import type { Environment } from '../../model/records.ts';
 import { nearestInstances } from '../../model/regions/nearest.ts';
 import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
 import { concatenating } from '../encoding.ts';
-import { toServiceHealth } from './agent-health.ts';
 import {
   type CatalogEntry,
   checkOfNode,
@@ -32,6 +31,7 @@ import {
   toRegisteredService,
   toService,
   toServiceChecks,
+  toServiceHealth,
 } from './entries.ts';
 import type { OwnNode } from './own-node.ts';
 

@@ -49,6 +49,11 @@ export function unary<Request>(
   };
 }
 
+/** Defines a method that passes its request unchanged to the operation, and responds with the operation's result. */
+export function plain<In>(operation: Operation<In, object>): Translation {
+  return unary<In>(operation, (request, call) => call.run(operation, request));
+}
+
 /**
  * Returns the methods of a service, each with its HTTP/2 path.
  * @param prefix is put before the method names in the metrics
@@ -148,6 +153,15 @@ export class Exchange implements CallHandler {
         'validation_error',
         `The request is not a valid protobuf message for this method: ${reason}.`,
       );
+    }
+  }
+
+  /** Decodes a message for `ServerCall.next`, which would report a thrown error as UNKNOWN, without its message. */
+  decodeOrError<Request>(message: Buffer): Request | RegistryError {
+    try {
+      return this.decode(message);
+    } catch (error) {
+      return error as RegistryError;
     }
   }
 

@@ -10,7 +10,7 @@ import {
 } from '../../wire/locks.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import { type Operation, operations } from '../operations.ts';
-import { type Translation, type Translations, unary } from './calls.ts';
+import { plain, type Translation, type Translations, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
 
 const locksPage = messageOf<object>('manifest.v1.ListLocksResponse');
@@ -28,7 +28,7 @@ export const lockMethods: Translations = {
     parseWith(waitSeconds, request.wait, 'validation_error', 'wait');
     return { claim: await call.run(operations.awaitClaim, fromAwaitClaimRequest(request)) };
   }),
-  ReleaseClaim: unary(operations.releaseClaim, (request, call) => call.run(operations.releaseClaim, request)),
+  ReleaseClaim: plain(operations.releaseClaim),
   RevokeLock: unary(operations.revokeLock, async (request, call) => ({
     lock: await call.run(operations.revokeLock, request),
   })),

@@ -45,9 +45,9 @@ import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-message
 import type { WhyRequest } from '../../wire/why-messages.ts';
 import type { Freshness } from '../call.ts';
 import { checkBatchLength } from '../heartbeats.ts';
-import { type Operation, operations } from '../operations.ts';
+import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';
-import { type Translation, type Translations, unary } from './calls.ts';
+import { plain, type Translations, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
 import { serveHeartbeatStream } from './heartbeat-stream.ts';
 import { encodedPage } from './record-bytes.ts';
@@ -67,11 +67,6 @@ const search = messageOf<object>('manifest.v1.SearchResponse');
 const maxServiceBytes = 4 * 1024 * 1024;
 
 const noFilter = parseInstanceFilter({});
-
-/** Defines a method that passes its request unchanged to the operation, and responds with the operation's result. */
-function plain<In>(operation: Operation<In, object>): Translation {
-  return unary<In>(operation, (request, call) => call.run(operation, request));
-}
 
 /**
  * Returns the methods of the service `manifest.v1.Registry`. Protobuf decodes an unset number as 0 and an unset string

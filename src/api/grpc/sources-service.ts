@@ -3,20 +3,20 @@ import { checkItemCount, maxChangeRequestBytes } from '../../model/validation/so
 import { listEntryCounter } from '../../wire/list-entries.ts';
 import { type ListSourcesRequest, toListSourcesResponse } from '../../wire/sources.ts';
 import { operations } from '../operations.ts';
-import { type Translations, unary } from './calls.ts';
+import { plain, type Translations, unary } from './calls.ts';
 
 const countEncodedItems = listEntryCounter('manifest.v1.ChangeSourceRequest');
 
 /** The methods of the service `manifest.v1.Sources`. */
 export const sourceMethods: Translations = {
-  OpenSource: unary(operations.openSource, (request, call) => call.run(operations.openSource, request)),
+  OpenSource: plain(operations.openSource),
   ChangeSource: {
-    ...unary(operations.changeSource, (request, call) => call.run(operations.changeSource, request)),
+    ...plain(operations.changeSource),
     limitBytes: maxChangeRequestBytes,
     // The items are counted before decoding, because a message of this size can have 500,000 empty ones.
     check: (message: Buffer) => checkItemCount(countEncodedItems(message)),
   },
-  DeleteSource: unary(operations.deleteSource, (request, call) => call.run(operations.deleteSource, request)),
+  DeleteSource: plain(operations.deleteSource),
   ListSources: {
     ...unary<ListSourcesRequest>(operations.sources, async ({ consistency }, call) => {
       const freshness = { consistency: parseConsistency(consistency) };

@@ -44,14 +44,7 @@ const isRefusal = (error: unknown): boolean => error instanceof RegistryError &&
 
 function createTransport(exchange: Exchange): XdsTransport {
   const { call, stream } = exchange;
-  // `next` would report a thrown error as UNKNOWN, without its message.
-  const decode = (message: Buffer) => {
-    try {
-      return exchange.decode<DiscoveryRequest>(message);
-    } catch (error) {
-      return error as Error;
-    }
-  };
+  const decode = (message: Buffer) => exchange.decodeOrError<DiscoveryRequest>(message);
   return {
     call,
     async receive() {

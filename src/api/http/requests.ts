@@ -142,17 +142,18 @@ export function parseTarget(request: RestRequest): Record<string, unknown> {
   const target: Record<string, unknown> = lease_id === undefined ? { name, id } : { name, id, lease_id };
   const { reason } = queryOf(request);
   if (reason !== undefined) target.reason = reason;
-  const { body } = request;
-  if (body === undefined || body === null) return target;
+  return withBody(target, request);
+}
+
+/** @throws RegistryError `validation_error` if the body is not an object, or contradicts the path */
+export function withBody(fields: Record<string, unknown>, { body }: RestRequest): Record<string, unknown> {
+  if (body === undefined || body === null) return fields;
   if (typeof body !== 'object' || Array.isArray(body)) {
     throw new RegistryError('validation_error', 'The request body must be a JSON object with named fields, or empty.');
   }
-  for (const [field, value] of Object.entries(target)) {
-    const sent = (body as Record<string, unknown>)[field];
-    if (sent === undefined || sent === value) continue;
-    throw new RegistryError('validation_error', `${field} in the body differs from the one in the URL. Omit it.`, {
-      field,
-    });
-  }
-  return { ...body, ...target };
+  const field = Object.keys(fields).find((name) => name in body && Reflect.get(body, name) !== fields[name]);
+  if (field === undefined) return { ...body, ...fields };
+  throw new RegistryError('validation_error', `${field} in the body differs from the one in the URL. Omit it.`, {
+    field,
+  });
 }

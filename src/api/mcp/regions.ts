@@ -1,10 +1,9 @@
 /** This file tells an agent about the copies of other regions (docs/regions.md). */
 
+import type { Eventually } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, datacenterOf, localDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
-import type { SourceRecord } from '../../model/sources/sources.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { operations } from '../operations.ts';
 import type { McpReader } from './reader.ts';
@@ -24,7 +23,8 @@ export async function otherRegions(
   asked: InstanceFilter,
 ): Promise<ToolOutput | undefined> {
   if (datacenterOf(asked) === allDatacenters) return undefined;
-  const copies = await upAnywhere(reader, name, asked);
+  const filter = { ...asked, datacenter: allDatacenters } as const;
+  const copies = (await orNone(() => reader.run(operations.instances, { name, filter }))).filter(isTakenAsUp);
   const counts = new Map<string, number>();
   for (const { datacenter = localDatacenter } of copies.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0))) {
     counts.set(datacenter, (counts.get(datacenter) ?? 0) + 1);
@@ -39,7 +39,7 @@ export async function otherRegions(
 
 /** Tells an agent where else to look, because the search by task covers only the local region. */
 export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput | undefined> {
-  const nearestFirst = (await sourcesIfKnown(reader))
+  const nearestFirst = (await orNone(() => reader.run(operations.sources, undefined, { consistency: 'stale' })))
     .filter(({ remote, instances }) => remote && instances > 0)
     .sort((one, other) => (one.distance ?? 0) - (other.distance ?? 0));
   if (nearestFirst.length === 0) return undefined;
@@ -49,21 +49,10 @@ export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput |
   };
 }
 
-/** Returns no sources if the registry is busy, or runs a release without them. */
-async function sourcesIfKnown(reader: McpReader): Promise<readonly SourceRecord[]> {
+/** The read only adds to a result, so it may fail: the registry can be busy, or run a release without sources or regions. */
+async function orNone<T>(read: () => Eventually<ReadResponse<readonly T[]>>): Promise<readonly T[]> {
   try {
-    return (await reader.run(operations.sources, undefined, { consistency: 'stale' })).value;
-  } catch (error) {
-    if (error instanceof RegistryError) return [];
-    throw error;
-  }
-}
-
-/** The read only adds to a result, so it may fail: the registry can be busy, or run a release without regions. */
-async function upAnywhere(reader: McpReader, name: string, asked: InstanceFilter): Promise<readonly InstanceRecord[]> {
-  const filter = { ...asked, datacenter: allDatacenters } as const;
-  try {
-    return (await reader.run(operations.instances, { name, filter })).value.filter(isTakenAsUp);
+    return (await read()).value;
   } catch (error) {
     if (error instanceof RegistryError) return [];
     throw error;

@@ -7,13 +7,13 @@ import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
+import { xdsResourceTypes } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
 import { renderingServices, type ScrapedStates } from './service-metrics.ts';
 import { addSourceGauges } from './source-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
 import { addVerdictGauges } from './verdict-gauges.ts';
-import { xdsMetricsIn } from './xds-metrics.ts';
 
 /** Returns the current values of gauges, by their names without `manifest_`. It is called at each scrape. */
 export type GaugeReader = () => Readonly<Record<string, number>>;
@@ -35,20 +35,53 @@ const healthTimeoutMs = 2_000;
  * All metrics that `GET /v1/metrics` returns. They are kept in their own prom-client registry, not in the global one.
  */
 export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
-  readonly xds: XdsMetrics;
-  readonly #registry = new Registry();
-  readonly #requests: RequestCounts;
-  readonly #writeDuration: Histogram;
-  readonly #entriesPerWrite: Histogram;
-  readonly #bytesPerWrite: Histogram;
-  readonly #loopDelay: Histogram;
-  readonly #expiries: Counter;
-  readonly #rejections: Counter;
-  readonly #elections: Counter;
-  readonly #leaderChanges: Counter;
-  readonly #snapshots: Histogram;
-  readonly #reportErrors: Counter<'part'>;
-  readonly #forwarded: Counter;
+  readonly #registry = registryOfProcess();
+  readonly #requests = new RequestCounts(this.#registry);
+  readonly #writeDuration = this.#histogram(
+    'manifest_storage_write_duration_seconds',
+    'Time of one synced write to the log',
+    seconds,
+  );
+  readonly #entriesPerWrite = this.#histogram(
+    'manifest_storage_write_entries',
+    'Log entries in one synced write',
+    [0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512],
+  );
+  readonly #bytesPerWrite = this.#histogram(
+    'manifest_storage_write_bytes',
+    'Payload bytes in one synced write',
+    [64, 256, 1_024, 4_096, 16_384, 65_536, 262_144, 1_048_576],
+  );
+  readonly #loopDelay = this.#histogram(
+    'manifest_event_loop_delay_seconds',
+    'How much later than planned a timer ran',
+    seconds,
+  );
+  readonly #expiries = this.#counter('manifest_expiries_total', 'Instances whose heartbeats stopped', {
+    to: ['unhealthy', 'removed'],
+  });
+  readonly #reportErrors = this.#counter(
+    'manifest_report_errors_total',
+    'Errors in a part that only feeds reports, after which that part began again',
+    { part: guardedParts },
+  );
+  readonly #rejections = this.#counter(
+    'manifest_access_denied_total',
+    'Requests without a valid token, or without the right that they need',
+    { error: ['unauthorized', 'forbidden'] },
+  );
+  readonly #elections = this.#counter('manifest_elections_total', 'Elections that this member began');
+  readonly #leaderChanges = this.#counter('manifest_leader_changes_total', 'Changes of leader that this member saw');
+  readonly #snapshots = this.#histogram(
+    'manifest_snapshot_duration_seconds',
+    'Time to take a snapshot',
+    [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 60],
+  );
+  readonly #forwarded = this.#counter(
+    'manifest_forwarded_commands_total',
+    'Writes that other members handed to this one',
+  );
+  readonly xds: XdsMetrics = this.#xdsMetrics();
   readonly #heartbeats: SuccessWindow;
   /** The token of the latest scrape, with which a gateway asks the members for their health. */
   #authToken: string | undefined;
@@ -62,87 +95,42 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   /** @param nowMs a clock that never goes back */
   constructor(nowMs: () => number = () => performance.now()) {
     this.#heartbeats = new SuccessWindow(nowMs);
-    const registers = [this.#registry];
-    new Gauge({
-      name: 'process_start_time_seconds',
-      help: 'When this process started, in seconds since 1970',
-      registers,
-    }).set(performance.timeOrigin / 1_000);
-    this.#requests = new RequestCounts(this.#registry);
-    this.#writeDuration = new Histogram({
-      name: 'manifest_storage_write_duration_seconds',
-      help: 'Time of one synced write to the log',
-      buckets: [...seconds],
-      registers,
-    });
-    this.#entriesPerWrite = new Histogram({
-      name: 'manifest_storage_write_entries',
-      help: 'Log entries in one synced write',
-      buckets: [0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512],
-      registers,
-    });
-    this.#bytesPerWrite = new Histogram({
-      name: 'manifest_storage_write_bytes',
-      help: 'Payload bytes in one synced write',
-      buckets: [64, 256, 1_024, 4_096, 16_384, 65_536, 262_144, 1_048_576],
-      registers,
-    });
-    this.#loopDelay = new Histogram({
-      name: 'manifest_event_loop_delay_seconds',
-      help: 'How much later than planned a timer ran',
-      buckets: [...seconds],
-      registers,
-    });
-    this.#expiries = new Counter({
-      name: 'manifest_expiries_total',
-      help: 'Instances whose heartbeats stopped',
-      labelNames: ['to'],
-      registers,
-    });
-    // The counters start at 0, because Prometheus does not see the first increase of a counter that was missing.
-    for (const to of ['unhealthy', 'removed']) this.#expiries.inc({ to }, 0);
-    this.#reportErrors = new Counter({
-      name: 'manifest_report_errors_total',
-      help: 'Errors in a part that only feeds reports, after which that part began again',
-      labelNames: ['part'],
-      registers,
-    });
-    for (const part of guardedParts) this.#reportErrors.inc({ part }, 0);
-    this.#rejections = new Counter({
-      name: 'manifest_access_denied_total',
-      help: 'Requests without a valid token, or without the right that they need',
-      labelNames: ['error'],
-      registers,
-    });
-    for (const error of ['unauthorized', 'forbidden']) this.#rejections.inc({ error }, 0);
-    this.#elections = new Counter({
-      name: 'manifest_elections_total',
-      help: 'Elections that this member began',
-      registers,
-    });
-    this.#leaderChanges = new Counter({
-      name: 'manifest_leader_changes_total',
-      help: 'Changes of leader that this member saw',
-      registers,
-    });
-    this.#snapshots = new Histogram({
-      name: 'manifest_snapshot_duration_seconds',
-      help: 'Time to take a snapshot',
-      buckets: [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 60],
-      registers,
-    });
-    this.#forwarded = new Counter({
-      name: 'manifest_forwarded_commands_total',
-      help: 'Writes that other members handed to this one',
-      registers,
-    });
-    this.xds = xdsMetricsIn(this.#registry);
     const successRate: Gauge = new Gauge({
       name: 'manifest_heartbeat_success_rate',
       help: 'Share of the heartbeats of the last minute that succeeded; 1 without any',
-      registers,
+      registers: [this.#registry],
       collect: () => successRate.set(this.#heartbeats.share()),
     });
+  }
+
+  #histogram(name: string, help: string, buckets: readonly number[]): Histogram {
+    return new Histogram({ name, help, buckets: [...buckets], registers: [this.#registry] });
+  }
+
+  /** @param label has the name and all values of the counter's only label */
+  #counter(name: string, help: string, label: Readonly<Record<string, readonly string[]>> = {}): Counter {
+    const counter = new Counter({ name, help, labelNames: Object.keys(label), registers: [this.#registry] });
+    // The counters start at 0, because Prometheus does not see the first increase of a counter that was missing.
+    for (const value of Object.values(label).flat()) counter.labels(value).inc(0);
+    return counter;
+  }
+
+  #xdsMetrics(): XdsMetrics {
+    const registers = [this.#registry];
+    const byType = { type: xdsResourceTypes };
+    const streams = new Gauge({ name: 'manifest_xds_streams', help: 'Open streams of xDS clients', registers });
+    const responses = this.#counter('manifest_xds_responses_total', 'Responses sent to xDS clients', byType);
+    const rejections = this.#counter('manifest_xds_rejections_total', 'Responses that xDS clients rejected', byType);
+    const encodings = this.#counter(
+      'manifest_xds_encodings_total',
+      'Lists of endpoints that were encoded; streams with the same name and region share one',
+    );
+    return {
+      streams: (change) => streams.inc(change),
+      sent: (type) => responses.inc({ type }),
+      rejected: (type) => rejections.inc({ type }),
+      encoded: () => encodings.inc(),
+    };
   }
 
   /** Adds a gauge for the number of instances with each status. */
@@ -270,4 +258,11 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
 function nothingWhenUnavailable(error: unknown): null {
   if (error instanceof RegistryError) return null;
   throw error;
+}
+
+function registryOfProcess(): Registry {
+  const registry = new Registry();
+  const help = 'When this process started, in seconds since 1970';
+  new Gauge({ name: 'process_start_time_seconds', help, registers: [registry] }).set(performance.timeOrigin / 1_000);
+  return registry;
 }

@@ -8,7 +8,6 @@ import {
   enrolmentActorOf,
   invitationIdOf,
   type NodeInvitationRecord,
-  type NodeInvitationService,
   nodeInvitationPrefix,
   unknownInvitationText,
   withoutPin,
@@ -27,16 +26,11 @@ import { auditResultOf } from '../access/audit-trail.ts';
 import { actorOf } from '../access/identity.ts';
 import { adminTokenOf, hashOf, pinOf } from '../access/secrets.ts';
 import { asRegistryError } from '../error-table.ts';
-import { onlyMembers, type Permissions, type Services } from '../operation-context.ts';
+import { ofMember, onlyMembers, type Permissions, type Services } from '../operation-context.ts';
 import { ConsulAgent } from '../operations/consul-agent.ts';
 import { destroySession } from '../operations/session-calls.ts';
 import { instancesOfNode, refuseNodeInUse, sessionsOfNode } from './belongings.ts';
 import { findNode, requireDeadNode } from './node-names.ts';
-
-export function requireNodeInvitations({ nodeInvitations }: Services): NodeInvitationService {
-  if (nodeInvitations) return nodeInvitations;
-  throw onlyMembers();
-}
 
 export async function inviteNodes(
   services: Services,
@@ -53,7 +47,7 @@ export async function inviteNodes(
   const validMs = Math.max(1, Math.floor(Math.min(valid_seconds * 1_000, creatorMs)));
   const offer = { ...asked, ca, hash: hashOf(secret), creatorHash: identity.hash, secrets };
   // The subject of a JWT can be longer than a command allows, and its end is its most specific part.
-  const record = await requireNodeInvitations(services).create(offer, validMs, identity.name.slice(-64));
+  const record = await ofMember(services.nodeInvitations).create(offer, validMs, identity.name.slice(-64));
   const pin = ca ? pinOf(ca) : withoutPin[tls ? 'systemCas' : 'plaintext'];
   const [address = ''] = membersOf(services);
   return {
@@ -66,11 +60,11 @@ export async function inviteNodes(
 export async function listNodeInvitations(
   services: Services,
 ): Promise<{ invitations: readonly NodeInvitationRecord[] }> {
-  return { invitations: await requireNodeInvitations(services).list(secretFingerprintsOf(services)) };
+  return { invitations: await ofMember(services.nodeInvitations).list(secretFingerprintsOf(services)) };
 }
 
 export async function caOfInvitation(services: Services, id: string): Promise<{ ca: string }> {
-  const invitation = await requireNodeInvitations(services).find(id);
+  const invitation = await ofMember(services.nodeInvitations).find(id);
   if (!invitation) throw new RegistryError('not_found', unknownInvitationText);
   return { ca: invitation.ca ?? '' };
 }
@@ -80,7 +74,7 @@ export async function enrolNode(
   services: Services,
   { body, address }: { readonly body: unknown; readonly address: string },
 ): Promise<{ token_name: string; members: readonly string[] }> {
-  const invitations = requireNodeInvitations(services);
+  const invitations = ofMember(services.nodeInvitations);
   const { secret, node, token_hash: hash } = parseRequest(enrolmentRequest, body);
   const enrolment = { invitation: hashOf(secret), node, name: tokenNameOf(node), hash };
   const id = invitationIdOf(enrolment.invitation);

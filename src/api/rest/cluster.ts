@@ -6,7 +6,6 @@ import { parseName } from '../../model/validation/validation.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import type { ApiEndpoint } from './contract/endpoint.ts';
 import {
   drainMember,
   getCluster,
@@ -26,10 +25,7 @@ import {
   undrainMember,
 } from './contract/other-operations.ts';
 import { sendJson } from './reads.ts';
-
-export function row(endpoint: ApiEndpoint, handle: Route['handle']): Route {
-  return { endpoint, handle: (request, reply) => handle(request, reply.header('cache-control', 'no-store')) };
-}
+import { actionRoute, resultRoute, row } from './uncached-routes.ts';
 
 /** The routes for monitoring and for administering the cluster. */
 export const clusterRoutes: readonly Route[] = [
@@ -54,7 +50,7 @@ export const clusterRoutes: readonly Route[] = [
     const watchers = await request.call.run(operations.watchers, parseName(pathParameter(request, 'name')));
     await sendJson(request, reply, watchers);
   }),
-  row(getFigures, async ({ call }, reply) => void reply.send(await call.run(operations.figures, undefined))),
+  resultRoute(getFigures),
   row(getMetrics, async ({ call }, reply) => {
     const { contentType, text } = await call.run(operations.metrics, undefined);
     reply.type(contentType).send(text);
@@ -67,41 +63,17 @@ export const clusterRoutes: readonly Route[] = [
     const backup = await call.run(operations.backUp, undefined);
     reply.type('application/octet-stream').send(Readable.from(backup, { objectMode: false }));
   }),
-  row(removeMember, async (request, reply) => {
-    await request.call.run(operations.removeMember, memberToChange(request));
-    reply.status(204).send();
-  }),
+  actionRoute(removeMember, 'member'),
   row(inviteMember, async ({ call, body }, reply) => {
     const invitation = await call.run(operations.invite, body);
     reply.status(201).send(invitation);
   }),
-  row(listInvitations, async ({ call }, reply) => void reply.send(await call.run(operations.invitations, undefined))),
-  row(revokeInvitation, async (request, reply) => {
-    refuseOtherParameters(request, []);
-    await request.call.run(operations.revokeInvitation, pathParameter(request, 'invitation'));
-    reply.status(204).send();
-  }),
-  ...[drainMember, undrainMember].map((endpoint) =>
-    row(endpoint, async (request, reply) => {
-      await request.call.run(endpoint.operation, memberToChange(request));
-      reply.status(204).send();
-    }),
-  ),
-  row(moveLeadership, async (request, reply) => {
-    await request.call.run(operations.moveLeadership, memberToChange(request));
-    reply.status(204).send();
-  }),
+  resultRoute(listInvitations),
+  actionRoute(revokeInvitation, 'invitation'),
+  actionRoute(drainMember, 'member'),
+  actionRoute(undrainMember, 'member'),
+  actionRoute(moveLeadership, 'member'),
 ];
-
-/**
- * Returns the member that the path names. Rejects all query parameters, because ignoring `?dry_run=true` would remove
- * the member for good.
- * @throws RegistryError `invalid_parameter`
- */
-function memberToChange(request: RestRequest): string {
-  refuseOtherParameters(request, []);
-  return pathParameter(request, 'member');
-}
 
 /**
  * Returns the health report. A gateway that cannot reach a member reports `unhealthy`, with the error as the reason.

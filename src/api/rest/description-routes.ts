@@ -1,7 +1,8 @@
+import { memoize } from '../../base/memoize.ts';
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
-import type { ApiEndpoint } from './contract/endpoint.ts';
+import { route } from '../http/route.ts';
 import { belowPrefix, type OpenApiDocument } from './contract/openapi.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Protection, type Theme, withAddress } from './docs-page.ts';
@@ -11,41 +12,23 @@ import { contentSecurityPolicy, docsPage, type Protection, type Theme, withAddre
  * @param describe builds the document; it is called once, at the first request
  */
 export function descriptionRoutes(describe: () => OpenApiDocument, protection: Protection): Route[] {
-  const row = (
-    endpoint: ApiEndpoint,
-    type: string,
-    headers: Record<string, string>,
-    text: (request: RestRequest) => Tagged,
-  ): Route => ({
-    endpoint,
-    handle(request, reply) {
-      for (const [name, value] of Object.entries(headers)) reply.header(name, value);
-      say(request, reply, type, text(request));
-    },
-  });
   const document = remembered(describe);
   const withoutPrefix = remembered(() => withTag(JSON.stringify(document())));
-  const page = (theme: Theme | null) => remembered(() => docsPage(document(), theme, protection));
-  const pages = { light: page('light'), dark: page('dark') };
-  const pageInThemeOfBrowser = page(null);
+  const pageIn = memoize(new Map<Theme | null, string>(), (theme) => docsPage(document(), theme, protection));
   return [
-    row(getDescription, 'application/json; charset=utf-8', {}, ({ headers }) => {
-      const prefix = forwardedPrefix(headers);
-      return prefix ? withTag(JSON.stringify(belowPrefix(document(), prefix))) : withoutPrefix();
+    route(getDescription, (request, reply) => {
+      const prefix = forwardedPrefix(request.headers);
+      const json = prefix ? withTag(JSON.stringify(belowPrefix(document(), prefix))) : withoutPrefix();
+      say(request, reply, 'application/json; charset=utf-8', json);
     }),
-    row(
-      getDocs,
-      'text/html; charset=utf-8',
-      {
-        'content-security-policy': contentSecurityPolicy,
-        'x-content-type-options': 'nosniff',
-        'referrer-policy': 'no-referrer',
-      },
-      ({ headers }) => {
-        const theme = chosenTheme(headers.cookie);
-        return withTag(withAddress(theme ? pages[theme]() : pageInThemeOfBrowser(), headers, protection.hasTls));
-      },
-    ),
+    route(getDocs, (request, reply) => {
+      reply
+        .header('content-security-policy', contentSecurityPolicy)
+        .header('x-content-type-options', 'nosniff')
+        .header('referrer-policy', 'no-referrer');
+      const page = withAddress(pageIn(chosenTheme(request.headers.cookie)), request.headers, protection.hasTls);
+      say(request, reply, 'text/html; charset=utf-8', withTag(page));
+    }),
   ];
 }
 

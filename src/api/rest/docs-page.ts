@@ -67,7 +67,7 @@ export function docsPage(
     operations: operations.filter(({ operation }) => operation.tags.includes(name)),
   }));
   return html`<!doctype html>
-<html lang="en"${raw(theme ? ` data-theme="${theme}"` : '')}>
+<html lang="en"${new Html(theme ? ` data-theme="${theme}"` : '')}>
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -78,7 +78,7 @@ export function docsPage(
 <body>
 <a class="skip" href="#main">Skip to the content</a>
 <header class="top-bar"><div>
-<a class="brand" href="ui/" aria-label="${title}">${raw(logo)}<span>${title}</span></a>
+<a class="brand" href="ui/" aria-label="${title}">${new Html(logo)}<span>${title}</span></a>
 <nav aria-label="Pages">
 ${Object.entries(pagesOfUi).map(([page, name]) => html`<a href="ui/#/${page}">${name}</a>\n`)}
 <a href="docs" aria-current="page">API</a>
@@ -222,15 +222,7 @@ function headerList(headers: OpenApiResponse['headers']): string {
 }
 
 function schemaSection(name: string, schema: JsonSchema): Html {
-  const {
-    description = '',
-    properties = {},
-    required = [],
-  } = schema as {
-    readonly description?: string;
-    readonly properties?: Readonly<Record<string, JsonSchema>>;
-    readonly required?: readonly string[];
-  };
+  const { description = '', properties = {}, required = [] } = schema;
   const fields = Object.entries(properties);
   return html`<section id="schema-${name}">
 <h3>${name}</h3>
@@ -252,25 +244,7 @@ ${fields.map(([field, own]) =>
 
 /** Renders the type that a JSON schema describes, such as "array of string", with links to named schemas. */
 function shape(schema: JsonSchema | Reference): Part {
-  const {
-    $ref,
-    anyOf,
-    allOf,
-    items,
-    type,
-    enum: values,
-    const: only,
-    additionalProperties,
-  } = schema as {
-    readonly $ref?: string;
-    readonly anyOf?: readonly JsonSchema[];
-    readonly allOf?: readonly JsonSchema[];
-    readonly items?: JsonSchema;
-    readonly type?: string;
-    readonly enum?: readonly unknown[];
-    readonly const?: unknown;
-    readonly additionalProperties?: JsonSchema;
-  };
+  const { $ref, anyOf, allOf, items, type, enum: values, const: only, additionalProperties } = schema as JsonSchema;
   if ($ref !== undefined) return html`<a href="#schema-${nameOf({ $ref })}">${nameOf({ $ref })}</a>`;
   if (allOf?.[0]) return shape(allOf[0]);
   if (anyOf) return anyOf.map((each, position) => [position > 0 ? ' or ' : '', shape(each)]);
@@ -289,24 +263,8 @@ function shape(schema: JsonSchema | Reference): Part {
 
 /** Describes the allowed values, the limits and the default of a JSON schema in short sentences. */
 function constraintsOf(schema: JsonSchema): string {
-  const {
-    enum: values,
-    items,
-    minimum,
-    maximum,
-    maxLength,
-    pattern,
-    default: standard,
-  } = schema as {
-    readonly enum?: readonly string[];
-    readonly items?: JsonSchema;
-    readonly minimum?: number;
-    readonly maximum?: number;
-    readonly maxLength?: number;
-    readonly pattern?: string;
-    readonly default?: unknown;
-  };
-  const among = values ?? (items?.enum as readonly string[] | undefined);
+  const { enum: values, items, minimum, maximum, maxLength, pattern, default: standard } = schema;
+  const among = values ?? items?.enum;
   const isBounded = maximum !== undefined && maximum < Number.MAX_SAFE_INTEGER;
   return [
     among ? `One of ${among.join(', ')}.` : '',
@@ -362,8 +320,4 @@ function markup(part: Part): string {
     "'": '&#39;',
   };
   return part.replace(/[&<>"']/g, (character) => entities[character] ?? '');
-}
-
-function raw(text: string): Html {
-  return new Html(text);
 }

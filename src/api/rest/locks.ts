@@ -4,10 +4,9 @@ import { optional, parseConsistency, single } from '../../model/queries/queries.
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { row } from './cluster.ts';
 import { awaitClaim, claimLock, listLocks, releaseClaim, renewClaim, revokeLock } from './contract/lock-operations.ts';
-import { writeRoute } from './named-writes.ts';
 import { sayHowFresh, sendJson } from './reads.ts';
+import { row, writeRoute } from './uncached-routes.ts';
 
 export const lockRoutes: readonly Route[] = [
   writeRoute(claimLock, claimIn),

@@ -44,7 +44,7 @@ import { readRoutes } from './reads.ts';
 import { sourceRoutes } from './sources.ts';
 import { tokenRoutes } from './tokens.ts';
 import { watchRoute } from './watch.ts';
-import { serveManual, serveWebUi } from './web-ui.ts';
+import { noSuchPath, serveManual, serveWebUi } from './web-ui.ts';
 import { writeRoutes } from './writes.ts';
 
 /**
@@ -277,11 +277,7 @@ function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
     if (allowed.length === 0) {
       // Tools request paths such as /health and /metrics by default, so the error points to the path below /v1.
       const isUnversioned = routes.allowed(`/v1${path}`).length > 0;
-      const advice = isUnversioned ? `Use /v1${path.slice(0, 100)}.` : 'See /docs for the API reference.';
-      throw new RegistryError('not_found', `No such path. ${advice}`, {
-        field: 'path',
-        value: path.slice(0, 100),
-      });
+      throw noSuchPath(path, isUnversioned ? `No such path. Use /v1${path.slice(0, 100)}.` : undefined);
     }
     reply.header('allow', allowed.join(', '));
     const isHeartbeat = request.method === 'PUT' && path.endsWith('/heartbeat');

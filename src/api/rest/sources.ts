@@ -3,10 +3,9 @@ import { maxChangeRequestBytes } from '../../model/validation/source-requests.ts
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { row } from './cluster.ts';
 import { changeSource, deleteSource, listSources, openSource } from './contract/source-operations.ts';
-import { writeRoute } from './named-writes.ts';
 import { sayHowFresh, sendJson } from './reads.ts';
+import { row, writeRoute } from './uncached-routes.ts';
 
 export const sourceRoutes: readonly Route[] = [
   writeRoute(openSource, sourceIn),

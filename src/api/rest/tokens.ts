@@ -1,7 +1,6 @@
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { row } from './cluster.ts';
 import {
   createToken,
   deleteToken,
@@ -17,27 +16,24 @@ import {
   updateToken,
   whoAmI,
 } from './contract/token-operations.ts';
+import { actionRoute, resultRoute, row } from './uncached-routes.ts';
 
 export const tokenRoutes: readonly Route[] = [
-  row(whoAmI, async ({ call }, reply) => void reply.send(await call.run(operations.whoAmI, undefined))),
+  resultRoute(whoAmI),
   row(createToken, async (request, reply) => {
     // An ignored `?valid_seconds=60` would make a token that never expires.
     refuseOtherParameters(request, []);
     const token = await request.call.run(operations.createToken, request.body);
     reply.status(201).send(token);
   }),
-  row(listTokens, async ({ call }, reply) => void reply.send(await call.run(operations.tokens, undefined))),
+  resultRoute(listTokens),
   row(updateToken, async (request, reply) => {
     refuseOtherParameters(request, []);
     const name = pathParameter(request, 'token');
     reply.send(await request.call.run(operations.updateToken, { name, body: request.body }));
   }),
-  row(deleteToken, async (request, reply) => {
-    refuseOtherParameters(request, []);
-    await request.call.run(operations.deleteToken, pathParameter(request, 'token'));
-    reply.status(204).send();
-  }),
-  row(getTokenHistory, async ({ call }, reply) => void reply.send(await call.run(operations.tokenChanges, undefined))),
+  actionRoute(deleteToken, 'token'),
+  resultRoute(getTokenHistory),
   row(getAudit, async (request, reply) => {
     refuseOtherParameters(request, getAudit.query);
     reply.send(await request.call.run(operations.audit, queryOf(request)));
@@ -47,14 +43,8 @@ export const tokenRoutes: readonly Route[] = [
     const invitation = await request.call.run(operations.inviteNodes, request.body);
     reply.status(201).send(invitation);
   }),
-  row(listNodeInvitations, async ({ call }, reply) => {
-    reply.send(await call.run(operations.nodeInvitations, undefined));
-  }),
-  row(revokeNodeInvitation, async (request, reply) => {
-    refuseOtherParameters(request, []);
-    await request.call.run(operations.revokeNodeInvitation, pathParameter(request, 'invitation'));
-    reply.status(204).send();
-  }),
+  resultRoute(listNodeInvitations),
+  actionRoute(revokeNodeInvitation, 'invitation'),
   row(getNodeInvitationCa, async (request, reply) => {
     reply.send(await request.call.run(operations.caOfInvitation, pathParameter(request, 'invitation')));
   }),

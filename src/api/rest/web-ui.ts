@@ -110,7 +110,7 @@ function fileSender(directory: string, prefix: string, title: string) {
   };
 }
 
-function noSuchPath(path: string, message = 'No such path. See /docs for the API reference.'): RegistryError {
+export function noSuchPath(path: string, message = 'No such path. See /docs for the API reference.'): RegistryError {
   return new RegistryError('not_found', message, { field: 'path', value: path.slice(0, 100) });
 }
 

@@ -6,6 +6,7 @@ import {
   refuseConditions,
   refuseOtherParameters,
   wantsRepresentation,
+  withBody,
 } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import type { Services } from '../operation-context.ts';
@@ -24,7 +25,6 @@ import {
   setNodeMaintenance,
   updateInstance,
 } from './contract/write-operations.ts';
-import { withBody } from './named-writes.ts';
 
 export function writeRoutes({ registry, limits }: Services): Route[] {
   const row = (endpoint: ApiEndpoint, handle: Route['handle'], bodyBytes = limits.bodyBytes): Route => ({

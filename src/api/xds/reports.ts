@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { memoize } from '../../base/memoize.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 
 const messages = {
@@ -15,19 +16,14 @@ export type ReportKind = keyof typeof messages;
 /** Logs the problems of xDS clients. Each kind has its own limit, so that a frequent problem does not hide another one. */
 export class XdsProblemLog {
   readonly #logger: Logger;
-  readonly #limits: Readonly<Record<ReportKind, LogLimit>> = {
-    rejection: new LogLimit(),
-    invalidName: new LogLimit(),
-    wildcard: new LogLimit(),
-    tooManyNames: new LogLimit(),
-  };
+  readonly #limitOf = memoize(new Map<ReportKind, LogLimit>(), () => new LogLimit());
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   add(kind: ReportKind, facts: object): void {
-    const line = this.#limits[kind].take();
+    const line = this.#limitOf(kind).take();
     if (line) this.#logger.warn({ ...facts, ...line }, messages[kind]);
   }
 }

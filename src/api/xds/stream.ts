@@ -4,7 +4,7 @@
  * that reads slowly skips the states in between.
  *
  * A gRPC client opens one xDS stream, and lists the names that it dials. For each name, the member sends a listener and
- * a cluster, which never change, and an assignment, which has the endpoints. The pipeline checks the client's right
+ * a cluster, which have its settings, and an assignment, which has the endpoints. The pipeline checks the client's right
  * with the first request and not with the headers, because most clients can send a token only in that request.
  *
  * All streams that want a service share one watch. A change only marks the service's names as due in each stream. The

@@ -227,8 +227,7 @@ export class PeerListener {
   #accept(socket: Socket): void {
     socket.on('error', () => socket.destroy());
     if (this.#connections.size >= this.#options.maxConnections) {
-      this.#refuse(socket, `more than ${this.#options.maxConnections} connections of peers are open`);
-      socket.destroy();
+      this.#end(socket, `more than ${this.#options.maxConnections} connections of peers are open`);
       return;
     }
     this.#connections.add(socket);

@@ -1,5 +1,6 @@
 /** This file parses the body of `PUT /v1/txn`. Its errors never quote a value, because values can be secrets. */
 
+import { invalid } from '../../../consul/fields.ts';
 import { refuseOtherNamespace } from '../../../consul/namespaces.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../model/keys/keys.ts';
@@ -153,8 +154,4 @@ function parseBytes(value: unknown, place: string): Buffer {
     'payload_too_large',
     `${place}: Value is too large (${bytes.length} > ${maxValueBytes} bytes). Split it into several keys.`,
   );
-}
-
-function invalid(message: string): RegistryError {
-  return new RegistryError('validation_error', message);
 }

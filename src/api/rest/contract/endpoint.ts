@@ -102,6 +102,10 @@ export function readResponses(
   } as const satisfies ApiEndpoint['responses'];
 }
 
-export function responding(description: string, schema: Parameters<typeof json>[0]): ApiEndpoint['responses'] {
-  return { 200: { description, headers: ['Cache-Control'], content: json(schema) } };
+export function responding(
+  description: string,
+  schema: keyof typeof examples,
+  moreHeaders: readonly ResponseHeader[] = [],
+): ApiEndpoint['responses'] {
+  return { 200: { description, headers: ['Cache-Control', ...moreHeaders], content: json(schema) } };
 }

@@ -4,7 +4,7 @@ import { claimId, knownClaimState, locksCursor } from '../../../model/locks/lock
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { serviceName } from '../../../model/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
-import { type ApiEndpoint, json, type OwnParameter, responding } from './endpoint.ts';
+import { type ApiEndpoint, type OwnParameter, responding } from './endpoint.ts';
 
 const ofLocks = { group: 'Locks', prefixes: ['/v1', ''] } as const satisfies Partial<ApiEndpoint>;
 
@@ -138,12 +138,6 @@ export const listLocks = {
     },
     { in: 'query', name: 'cursor', schema: locksCursor, description: 'The value of next in the previous page.' },
   ],
-  responses: {
-    200: {
-      description: 'One page of locks.',
-      headers: ['Cache-Control', 'X-Manifest-Staleness-Ms'],
-      content: json('Locks'),
-    },
-  },
+  responses: responding('One page of locks.', 'Locks', ['X-Manifest-Staleness-Ms']),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;

@@ -1,9 +1,9 @@
 import { operations } from '../../operations.ts';
-import { type ApiEndpoint, json } from './endpoint.ts';
+import { type ApiEndpoint, json, responding } from './endpoint.ts';
 
 /** This file declares the endpoints for monitoring, for operators, and for the description of the API. */
 
-const looks = {
+const ofOperations = {
   group: 'Operations',
   method: 'GET',
   prefixes: ['/v1'],
@@ -19,7 +19,7 @@ const textOrJson = (status: 'alive' | 'ready' | 'not ready') =>
   }) as const;
 
 export const getHealth = {
-  ...looks,
+  ...ofOperations,
   id: 'getHealth',
   operation: operations.health,
   isFrequent: true,
@@ -37,7 +37,7 @@ export const getHealth = {
 } as const satisfies ApiEndpoint;
 
 export const getLiveness = {
-  ...looks,
+  ...ofOperations,
   id: 'getLiveness',
   operation: operations.describe,
   path: '/livez',
@@ -48,7 +48,7 @@ export const getLiveness = {
 } as const satisfies ApiEndpoint;
 
 export const getReadiness = {
-  ...looks,
+  ...ofOperations,
   id: 'getReadiness',
   operation: operations.readiness,
   path: '/readyz',
@@ -66,7 +66,7 @@ export const getReadiness = {
 } as const satisfies ApiEndpoint;
 
 export const getCluster = {
-  ...looks,
+  ...ofOperations,
   id: 'getCluster',
   operation: operations.status,
   isFrequent: true,
@@ -74,33 +74,33 @@ export const getCluster = {
   summary: 'Get the members of the cluster',
   description: 'Returns the leader, and how far each member has applied the log.',
   query: ['hash'],
-  responses: { 200: { description: 'The cluster.', headers: ['Cache-Control'], content: json('ClusterStatus') } },
+  responses: responding('The cluster.', 'ClusterStatus'),
   errors: ['service_unavailable'],
 } as const satisfies ApiEndpoint;
 
 export const getWatchers = {
-  ...looks,
+  ...ofOperations,
   id: 'getWatchers',
   operation: operations.watchers,
   path: '/services/{name}/watchers',
   summary: 'List the clients that watch a service',
   description:
     'Returns the open watches and long polls of the member that responds, oldest first. To see all watchers, ask each member. Watches of all services are included. So are watches with filters such as tag, because any instance could get that tag later.',
-  responses: { 200: { description: 'The watchers.', headers: ['Cache-Control'], content: json('Watchers') } },
+  responses: responding('The watchers.', 'Watchers'),
 } as const satisfies ApiEndpoint;
 
 export const getFigures = {
-  ...looks,
+  ...ofOperations,
   id: 'getFigures',
   operation: operations.figures,
   path: '/cluster/figures',
   summary: 'Get the load of the members over time',
   description: 'Returns one value a second for the last two minutes, for charts.',
-  responses: { 200: { description: 'The figures.', headers: ['Cache-Control'], content: json('FigureHistory') } },
+  responses: responding('The figures.', 'FigureHistory'),
 } as const satisfies ApiEndpoint;
 
 export const getMetrics = {
-  ...looks,
+  ...ofOperations,
   id: 'getMetrics',
   operation: operations.metrics,
   path: '/metrics',
@@ -117,7 +117,7 @@ export const getMetrics = {
 } as const satisfies ApiEndpoint;
 
 export const getServiceMetrics = {
-  ...looks,
+  ...ofOperations,
   id: 'getServiceMetrics',
   operation: operations.serviceMetrics,
   path: '/metrics/services',
@@ -140,7 +140,7 @@ export const getServiceMetrics = {
 } as const satisfies ApiEndpoint;
 
 export const getSnapshot = {
-  ...looks,
+  ...ofOperations,
   id: 'getSnapshot',
   operation: operations.backUp,
   path: '/snapshot',
@@ -159,12 +159,11 @@ export const getSnapshot = {
 } as const satisfies ApiEndpoint;
 
 export const removeMember = {
+  ...ofOperations,
   id: 'removeMember',
   operation: operations.removeMember,
-  group: 'Operations',
   method: 'DELETE',
   path: '/cluster/members/{member}',
-  prefixes: ['/v1'],
   summary: 'Remove a member from the cluster',
   description:
     'Responds when the cluster no longer needs the removed member, so that you can stop it. Use `chora-manifest member remove`. ' +
@@ -174,12 +173,11 @@ export const removeMember = {
 } as const satisfies ApiEndpoint;
 
 export const moveLeadership = {
+  ...ofOperations,
   id: 'moveLeadership',
   operation: operations.moveLeadership,
-  group: 'Operations',
   method: 'PUT',
   path: '/cluster/leader/{member}',
-  prefixes: ['/v1'],
   summary: 'Let another member lead',
   description: `Use \`chora-manifest member transfer-leader\`, for example before maintenance of the leader. ${adminOnly}`,
   responses: { 204: { description: 'The member is now the leader.', headers: ['Cache-Control'] } },
@@ -187,12 +185,11 @@ export const moveLeadership = {
 } as const satisfies ApiEndpoint;
 
 export const inviteMember = {
+  ...ofOperations,
   id: 'inviteMember',
   operation: operations.invite,
-  group: 'Operations',
   method: 'POST',
   path: '/cluster/invitations',
-  prefixes: ['/v1'],
   summary: 'Invite a new member',
   description:
     'Returns the arguments of `chora-manifest join`. The invitation works once, and ends with the token that created it. Use `chora-manifest member invite` or ' +
@@ -203,7 +200,7 @@ export const inviteMember = {
 } as const satisfies ApiEndpoint;
 
 export const listInvitations = {
-  ...looks,
+  ...ofOperations,
   id: 'listInvitations',
   operation: operations.invitations,
   path: '/cluster/invitations',
@@ -211,17 +208,16 @@ export const listInvitations = {
   description:
     'Each member knows only the invitations that it has issued. `chora-manifest member invitations` asks all members. ' +
     adminOnly,
-  responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('Invitations') } },
+  responses: responding('The invitations.', 'Invitations'),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;
 
 export const revokeInvitation = {
+  ...ofOperations,
   id: 'revokeInvitation',
   operation: operations.revokeInvitation,
-  group: 'Operations',
   method: 'DELETE',
   path: '/cluster/invitations/{invitation}',
-  prefixes: ['/v1'],
   summary: 'Revoke an invitation',
   description: `Send the request to the member that issued the invitation, or use \`chora-manifest member revoke\`. ${adminOnly}`,
   responses: { 204: { description: 'The invitation can no longer be used.', headers: ['Cache-Control'] } },
@@ -229,12 +225,11 @@ export const revokeInvitation = {
 } as const satisfies ApiEndpoint;
 
 export const drainMember = {
+  ...ofOperations,
   id: 'drainMember',
   operation: operations.drainMember,
-  group: 'Operations',
   method: 'PUT',
   path: '/cluster/drained/{member}',
-  prefixes: ['/v1'],
   summary: 'Drain a member',
   description:
     'The member hands the leadership over, and reports that it is not ready until it restarts. It still votes and serves ' +
@@ -258,7 +253,7 @@ export const undrainMember = {
 const notModified = 'Not modified: the response that If-None-Match names is still current.';
 
 export const getDescription = {
-  ...looks,
+  ...ofOperations,
   id: 'getDescription',
   operation: operations.describe,
   path: '/openapi.json',
@@ -282,7 +277,6 @@ const pageHeaders = [
 export const getDocs = {
   ...getDescription,
   id: 'getDocs',
-  operation: operations.describe,
   path: '/docs',
   prefixes: [''],
   summary: 'Get the API reference',

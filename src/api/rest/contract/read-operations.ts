@@ -14,6 +14,8 @@ const reads = {
   headers: ['If-None-Match'],
 } as const satisfies Partial<ApiEndpoint>;
 
+const pageHeaders = ['X-Total-Count', 'X-Manifest-Cursor', 'Link', 'X-Manifest-Copy-Age-Ms'] as const;
+
 export const getCatalog = {
   ...reads,
   id: 'getCatalog',
@@ -28,12 +30,7 @@ export const getCatalog = {
   ownParameters: [
     { name: 'status', in: 'query', schema: catalogStatus, description: 'Only services with this status.' },
   ],
-  responses: readResponses('Services.', 'Catalog', [
-    'X-Total-Count',
-    'X-Manifest-Cursor',
-    'Link',
-    'X-Manifest-Copy-Age-Ms',
-  ]),
+  responses: readResponses('Services.', 'Catalog', pageHeaders),
   errors: ['not_found', 'rate_limit_exceeded'],
 } as const satisfies ApiEndpoint;
 
@@ -55,12 +52,7 @@ export const listInstances = {
     'fields',
     ...longPollParameters,
   ],
-  responses: readResponses('A page of instances.', 'ShownInstances', [
-    'X-Total-Count',
-    'X-Manifest-Cursor',
-    'Link',
-    'X-Manifest-Copy-Age-Ms',
-  ]),
+  responses: readResponses('A page of instances.', 'ShownInstances', pageHeaders),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { status: 'serving', tag: ['core'], limit: 100 },
 } as const satisfies ApiEndpoint;
@@ -261,7 +253,6 @@ export const getDependencies = {
 export const getDependents = {
   ...getDependencies,
   id: 'getDependents',
-  operation: operations.dependencies,
   path: '/services/{name}/dependents',
   summary: 'List the services that depend on a service',
   description: 'Returns the status of each of them.',

@@ -105,7 +105,20 @@ export function jsonSchemas(): Readonly<Record<string, JsonSchema>> {
 /** Converts a single schema to JSON Schema, without references to the named schemas. */
 export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
   const { $schema: _, ...own } = z.toJSONSchema(schema, conversion);
-  return own;
+  return own as JsonSchema;
 }
 
-export type JsonSchema = Readonly<Record<string, unknown>>;
+export interface JsonSchema {
+  readonly $ref?: string;
+  readonly type?: string;
+  readonly description?: string;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly allOf?: readonly JsonSchema[];
+  readonly items?: JsonSchema;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly additionalProperties?: JsonSchema | boolean;
+  readonly required?: readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly maximum?: number;
+  readonly [keyword: string]: unknown;
+}

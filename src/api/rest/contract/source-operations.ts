@@ -3,7 +3,7 @@
 import { maxItemsPerChange } from '../../../model/sources/sources.ts';
 import { sourceName } from '../../../model/validation/source-requests.ts';
 import { operations } from '../../operations.ts';
-import { type ApiEndpoint, json, type OwnParameter, responding } from './endpoint.ts';
+import { type ApiEndpoint, type OwnParameter, responding } from './endpoint.ts';
 
 const ofSources = { group: 'Sources', prefixes: ['/v1', ''] } as const satisfies Partial<ApiEndpoint>;
 
@@ -78,12 +78,6 @@ export const listSources = {
   summary: 'List the sources',
   description: 'Returns each source with its holder, its number of instances and its age.',
   query: ['consistency'],
-  responses: {
-    200: {
-      description: 'All sources.',
-      headers: ['Cache-Control', 'X-Manifest-Staleness-Ms'],
-      content: json('Sources'),
-    },
-  },
+  responses: responding('All sources.', 'Sources', ['X-Manifest-Staleness-Ms']),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;

@@ -1,5 +1,5 @@
 import { operations } from '../../operations.ts';
-import { type ApiEndpoint, json } from './endpoint.ts';
+import { type ApiEndpoint, json, responding } from './endpoint.ts';
 
 const ofTokens = { group: 'Tokens', method: 'GET', prefixes: ['/v1'] } as const satisfies Partial<ApiEndpoint>;
 
@@ -12,7 +12,7 @@ export const whoAmI = {
   path: '/whoami',
   summary: 'Check a token',
   description: 'Returns the identity and the rights that the token of the request has.',
-  responses: { 200: { description: 'The caller.', headers: ['Cache-Control'], content: json('Identity') } },
+  responses: responding('The caller.', 'Identity'),
   errors: ['not_found', 'service_unavailable'],
 } as const satisfies ApiEndpoint;
 
@@ -36,7 +36,7 @@ export const listTokens = {
   path: '/tokens',
   summary: 'List the tokens',
   description: `Returns the rights and the last use of each token, but not its secret. ${adminOnly}`,
-  responses: { 200: { description: 'The tokens.', headers: ['Cache-Control'], content: json('Tokens') } },
+  responses: responding('The tokens.', 'Tokens'),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;
 
@@ -49,7 +49,7 @@ export const updateToken = {
   summary: 'Change the rights of a token',
   description: `The token keeps its secret and its expiry. Its watches and streams end with service_unavailable, so that clients open them again. ${adminOnly}`,
   body: { schema: 'TokenUpdate', required: true, example: { add_write: ['invoices'] } },
-  responses: { 200: { description: 'The token.', headers: ['Cache-Control'], content: json('Token') } },
+  responses: responding('The token.', 'Token'),
   errors: ['not_found', 'outcome_unknown'],
 } as const satisfies ApiEndpoint;
 
@@ -72,7 +72,7 @@ export const getTokenHistory = {
   path: '/history/tokens',
   summary: 'List the changes of tokens',
   description: `Returns the latest 1,000 creations, updates and deletions of tokens, and who made them. ${adminOnly}`,
-  responses: { 200: { description: 'The changes.', headers: ['Cache-Control'], content: json('TokenHistory') } },
+  responses: responding('The changes.', 'TokenHistory'),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;
 
@@ -84,7 +84,7 @@ export const getAudit = {
   summary: 'Read the audit',
   description: `Returns who ran or tried each admin operation, from which address and with which result. ${adminOnly}`,
   query: ['since', 'before', 'limit'],
-  responses: { 200: { description: 'A page of the audit.', headers: ['Cache-Control'], content: json('Audit') } },
+  responses: responding('A page of the audit.', 'Audit'),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;
 
@@ -110,7 +110,7 @@ export const listNodeInvitations = {
   path: '/node-invitations',
   summary: 'List the invitations for hosts',
   description: `Returns the invitations that hosts can still use, without their secrets. ${adminOnly}`,
-  responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('NodeInvitations') } },
+  responses: responding('The invitations.', 'NodeInvitations'),
   errors: ['not_found'],
 } as const satisfies ApiEndpoint;
 
@@ -134,7 +134,7 @@ export const getNodeInvitationCa = {
   summary: 'Get the CA of an invitation',
   description:
     'A host compares the SHA-256 hash of this text with the pin in its invitation, before it sends the secret.',
-  responses: { 200: { description: 'The CA.', headers: ['Cache-Control'], content: json('NodeInvitationCa') } },
+  responses: responding('The CA.', 'NodeInvitationCa'),
   errors: ['not_found', 'service_unavailable'],
 } as const satisfies ApiEndpoint;
 
@@ -152,7 +152,7 @@ export const enrolNode = {
     required: true,
     example: { secret: '5e'.repeat(20), node: 'db-1', token_hash: '9f'.repeat(32) },
   },
-  responses: { 200: { description: 'The host is enrolled.', headers: ['Cache-Control'], content: json('Enrolment') } },
+  responses: responding('The host is enrolled.', 'Enrolment'),
   errors: ['unauthorized', 'forbidden', 'service_unavailable', 'not_found', 'outcome_unknown'],
 } as const satisfies ApiEndpoint;
 
@@ -164,6 +164,6 @@ export const removeNode = {
   path: '/nodes/{node}',
   summary: 'Remove a dead node',
   description: `Removes a node whose agent is silent or has left, with its instances and its tokens. ${adminOnly}`,
-  responses: { 200: { description: 'The node is removed.', headers: ['Cache-Control'], content: json('RemovedNode') } },
+  responses: responding('The node is removed.', 'RemovedNode'),
   errors: ['validation_error', 'not_found', 'outcome_unknown'],
 } as const satisfies ApiEndpoint;

@@ -7,12 +7,10 @@ import { count, fieldsOf } from '../fields.ts';
 import { verdict } from '../verdict-schema.ts';
 import { dependencies, health, name } from './common-fields.ts';
 
+const counted = { name, status: health, instances: count, instances_up: count, instances_unhealthy: count };
+
 const related = fieldsOf<RelatedService>()({
-  name,
-  status: health,
-  instances: count,
-  instances_up: count,
-  instances_unhealthy: count,
+  ...counted,
   verdict,
   direct: z.boolean().describe('Whether the dependency is direct.'),
 }).describe('A dependency or dependent.');
@@ -21,19 +19,7 @@ const relation = { name, status: health, verdict, transitive: z.boolean() };
 
 export const dependencySchemas = {
   DependencyGraph: fieldsOf<DependencyGraph>()({
-    services: z.array(
-      z
-        .object({
-          name,
-          status: health,
-          instances: count,
-          instances_up: count,
-          instances_unhealthy: count,
-          dependencies,
-          verdict,
-        })
-        .describe('One service.'),
-    ),
+    services: z.array(z.object({ ...counted, dependencies, verdict }).describe('One service.')),
     edges: z.array(z.object({ from: serviceName, to: serviceName })),
     missing: z
       .array(z.object({ name, required_by: z.array(serviceName), verdict }))
