@@ -1,4 +1,4 @@
-import { Argument } from 'commander';
+import { Argument, type Command } from 'commander';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { completionScript, type Shell, shells } from '../terminal/completion-scripts.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';
@@ -7,7 +7,7 @@ import type { CommandWithHelp } from '../terminal/help.ts';
 export function addCompletionCommand(
   program: CommandWithHelp,
   io: CommandIo,
-  wholeProgram: () => Promise<CommandWithHelp>,
+  wholeProgram: () => Promise<Command>,
 ): void {
   program
     .command('completion')
