@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call, registration } from '../../harness/rest.ts';
+import { stopRealTime } from '../../virtual-time.ts';
 
 /** No check here is probed. */
 
@@ -195,6 +196,7 @@ describe('registrations', () => {
   });
 
   test('only DeregisterCriticalServiceAfter removes an instance', async () => {
+    onTestFinished(stopRealTime());
     const own = await startTestRegistry();
     onTestFinished(() => own.close());
     const Check = { TTL: '10s', Status: 'passing' };

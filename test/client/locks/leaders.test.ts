@@ -2,9 +2,12 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { type KeepOptions, type LeaderTerm, LockLostError, type RegistrationBody } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
 import { useIdleClock } from '../idle-clock.ts';
 import { failureOf, protocols } from '../members.ts';
 import { aborted, gate, programAt } from './lock-world.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 let count = 0;

@@ -8,6 +8,9 @@ import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
 import { useIdleClock } from '../../client/idle-clock.ts';
+import { useVirtualTime } from '../../virtual-time.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 let direct: ManifestClient;

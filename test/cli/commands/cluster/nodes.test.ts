@@ -2,7 +2,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { HostedInstance } from '../../../../src/model/nodes/hosted.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { run } from '../../command-line.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 beforeAll(async () => {

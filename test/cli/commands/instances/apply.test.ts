@@ -6,8 +6,11 @@ import { ManifestClient } from '../../../../src/client/index.ts';
 import { ProbeProcess } from '../../../../src/probes/probe-process.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { run } from '../../command-line.ts';
 import { recordOf, ScriptedMember } from '../../scripted-member.ts';
+
+useVirtualTime();
 
 const directory = mkdtempSync(join(tmpdir(), 'manifest-apply-'));
 const address = 'db.example:5432';

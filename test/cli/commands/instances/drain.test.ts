@@ -1,7 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
 import { run } from '../../command-line.ts';
+
+useVirtualTime();
 
 let registry: TestRegistry;
 beforeAll(async () => {
