@@ -36,7 +36,7 @@ export class LogPositions {
     return this.termAt(index) === term;
   }
 
-  /** Replaces everything after `before`. The log starts anew there if it does not contain that position. */
+  /** Replaces everything after `before`. The log starts again there if it does not contain that position. */
   replaceAfter(before: LogStart, entries: readonly { readonly index: number; readonly term: number }[]): void {
     this.#terms = this.contains(before) ? this.#terms.filter(({ index }) => index <= before.index) : [before];
     let { term } = before;

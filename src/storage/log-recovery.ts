@@ -138,7 +138,7 @@ class LogReader implements RecoveredLog {
     }
   }
 
-  /** A file can begin with many compacted entries. They are not decoded, and the log then starts anew at the next frame. */
+  /** A file can begin with many compacted entries. They are not decoded, and the log then starts again at the next frame. */
   #isNeeded(bytes: Buffer, { before, end }: FrameHeader): boolean {
     if (before.index >= this.#compactedIndex) return true;
     const next = readHeader(bytes, nextSector(end), this.#seed);

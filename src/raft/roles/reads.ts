@@ -16,7 +16,7 @@ export interface ConfirmedRead extends ReadRequest {
  * quorum has answered a heartbeat that was sent after the read arrived. Such a heartbeat broadcast is a round. Reads
  * that arrive during a round share the next round.
  *
- * Invariants: a read's round begins after the read arrived; rounds grow within a term and start anew with it; nothing
+ * Invariants: a read's round begins after the read arrived; rounds grow within a term and start again with it; nothing
  * is confirmed before the leader committed an entry of its own term (early ReadIndex).
  */
 export class LeaderReads {
