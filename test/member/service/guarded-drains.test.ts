@@ -114,7 +114,12 @@ test('until all members are upgraded, a drain that needs the guard fails', async
   const { clock, cluster, done, at, register, drain, drainNode, drained } = await started('c');
   for (const id of ['a', 'b', 'c']) await register(id, { min_up: 1 });
   await register('free', { environment: 'staging' });
-  const upgrade = { code: 'service_unavailable', message: expect.stringContaining('Upgrade and start c') };
+  // Without a time to retry, a gRPC client reports that no member has responded.
+  const upgrade = {
+    code: 'service_unavailable',
+    retryAfterSeconds: 1,
+    message: expect.stringContaining('Upgrade and start c'),
+  };
   await clock.pass(2_100);
   await expect(drain('a')).rejects.toMatchObject(upgrade);
   await expect(drain('free', { min_up: 1 })).rejects.toMatchObject(upgrade);

@@ -96,7 +96,7 @@ export class Writes {
       this.#parts.levels.check(command);
     } catch (error) {
       if (!(error instanceof RegistryError) || feature === undefined) throw error;
-      throw new RegistryError(error.code, `${feature} ${error.message}`, error.details);
+      throw new RegistryError(error.code, `${feature} ${error.message}`, error);
     }
   }
 
