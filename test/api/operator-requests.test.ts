@@ -40,6 +40,7 @@ test.each([
   ['PUT', '/v1/cluster/drained/node-1', 'undo'],
   ['DELETE', '/v1/cluster/drained/node-1', 'dry_run'],
   ['PUT', '/v1/cluster/leader/node-3', 'dry_run'],
+  ['POST', '/v1/cluster/invitations', 'valid_seconds'],
 ] as const)('%s %s rejects the unknown parameter %s, and changes nothing', async (method, path, field) => {
   const asked: string[] = [];
   server = await startInside({ operator: operatorFor(['secret'], asked) });

@@ -64,8 +64,9 @@ export const clusterRoutes: readonly Route[] = [
     reply.type('application/octet-stream').send(Readable.from(backup, { objectMode: false }));
   }),
   actionRoute(removeMember, 'member'),
-  row(inviteMember, async ({ call, body }, reply) => {
-    const invitation = await call.run(operations.invite, body);
+  row(inviteMember, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    const invitation = await request.call.run(operations.invite, request.body);
     reply.status(201).send(invitation);
   }),
   resultRoute(listInvitations),
