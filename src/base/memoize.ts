@@ -10,7 +10,7 @@ interface Memory<K, V> {
 /**
  * Memoizes `make`: it runs when a key is first requested, and its result is cached.
  *
- * @param make must be a pure function of the key, and the key must be immutable
+ * @param make must return a value that stays valid for as long as the cache keeps its key
  */
 export function memoize<K, V extends NonNullable<unknown>>(memory: Memory<K, V>, make: (key: K) => V): (key: K) => V {
   return (key) => {

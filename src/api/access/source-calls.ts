@@ -16,6 +16,7 @@ export function requireSources({ sources }: Services): SourceService {
 /**
  * Applies a change without the puts that the caller's token does not allow. The `write` patterns do not apply to
  * removals, so that a holder whose patterns were narrowed can still remove the instances that have ended.
+ * @param options must come from `withinRights`, which limits the removals to the caller's environments
  */
 export async function changeSource(
   services: Services,

@@ -1,8 +1,7 @@
 import { memoize } from '../../base/memoize.ts';
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
-import type { RestReply, RestRequest, Route } from '../http/route.ts';
-import { route } from '../http/route.ts';
+import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { belowPrefix, type OpenApiDocument } from './contract/openapi.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Protection, type Theme, withAddress } from './docs-page.ts';

@@ -122,8 +122,8 @@ function renderSince(since: string, at: string): string {
 }
 
 /** Mentions the instances of which the registry has no current evidence, as after a restart of the registry. */
-function renderUnknown({ instances_unknown: unknown }: Overview): string {
-  if (!unknown) return '';
+function renderUnknown({ instances_unknown: unknown, problems_total }: Overview): string {
+  if (!unknown || problems_total > 0) return '';
   return `, ${unknown} ${unknown === 1 ? 'is unknown and waits for its' : 'are unknown and wait for their'} next heartbeat or check`;
 }
 

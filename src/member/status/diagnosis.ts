@@ -294,13 +294,15 @@ function fullDisks({ raft, reports }: Situation): Found {
 function differentOptions({ self, own, reports }: Situation, code: 'options-differ' | 'serving-differs'): Found {
   for (const [id, { reachable, report }] of reports) {
     const differing = reachable ? differingOptions(own.optionDigests, report.optionDigests) : [];
-    const options = differing.filter((name) => code === (isForServing(name) ? 'serving-differs' : 'options-differ'));
+    const options = differing.filter((name) => codeOfDifference(name) === code);
     if (options.length > 0) return finding(code, [self, id], options);
   }
   return null;
 }
 
-const isForServing = (option: string): boolean => servingOptions.some((name) => name === option);
+function codeOfDifference(option: string): Finding['code'] {
+  return servingOptions.some((name) => name === option) ? 'serving-differs' : 'options-differ';
+}
 
 /**
  * Finds a member that has less memory than this member, and too little for the state, even if that member has stopped.

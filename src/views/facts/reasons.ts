@@ -17,7 +17,7 @@ type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
 /** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
-  return nodeDrainOf(loss, catalog) ?? ownClauseOf(loss, refusals, ['', '']) + sequelOf(loss, true);
+  return nodeDrainOf(loss, catalog) ?? `${ownClauseOf(loss, refusals, ['', ''])}${sequelOf(loss, true)}`;
 }
 
 /** @param earlier the failures that are over, oldest first */
