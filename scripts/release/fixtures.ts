@@ -12,6 +12,7 @@ import { writeKeysAndLocks, writeSources } from './level-9.ts';
 import { writeDrains } from './level-10.ts';
 import { writeAsNode, writeExternalNode, writeInvitations, writeRuns } from './level-11.ts';
 import { writeDepartures, writeManyRows, writeRosters } from './level-12.ts';
+import { dropRoster, untilAligned, writeRemovals, writeSpellings } from './level-13.ts';
 
 // One round of writes has fewer entries, so the snapshot has the whole first round and nothing of the second.
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '600', MANIFEST_KEEP_ENTRIES: '5' };
@@ -50,6 +51,8 @@ async function write(name: string): Promise<void> {
   invitations[name] = await writeInvitations(cluster.url(0), name);
   await writeRosters(client, name);
   departures[name] = await writeDepartures(cluster.url(0), name);
+  await writeSpellings(cluster.url(0), client, name);
+  await writeRemovals(client, name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
   tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
@@ -99,6 +102,11 @@ try {
   rmSync(join(cluster.directory, 'node-3'), { recursive: true });
   cluster.startMember(2, { ...ofFounder, MANIFEST_REJOIN: 'true' });
   await until('node-3 to rejoin', async () => (await call(cluster.url(2), 'GET', '/readyz')).status === 200);
+  await cluster.kill(1, 'SIGTERM');
+  await dropRoster(join(cluster.directory, 'node-2'), 'looping-in-snapshot');
+  cluster.startMember(1, ofFounder);
+  await cluster.ready();
+  await untilAligned(cluster.url(1), 'looping-in-snapshot');
   await write('in-log');
   await cluster.sameState();
   const { directory } = cluster;

@@ -16,6 +16,7 @@ import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
+import { expectAlignmentAndRemovals } from './released-level-13.ts';
 import {
   buildRelease,
   commitOfLevelTwelve,
@@ -48,10 +49,12 @@ test.each(archives)('members continue with the data directories and the backup i
   const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
   // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
   // rebooted nodes, two instances whose successors have left, and two external nodes with a service each.
-  // Level 12 adds 130 equal instances, and eight instances for rosters.
+  // Level 12 adds 130 equal instances, and eight instances for rosters. Level 13 adds two nodes, four instances
+  // with clashing names, and four that share an address.
   const level = levelOf(archive);
-  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164 }[level] ?? 6);
+  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174 }[level] ?? 6);
   if (level >= 12) await expectRowsAndRosters(cluster.directory);
+  if (level >= 13) await expectAlignmentAndRemovals(cluster.directory);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))

@@ -14,7 +14,7 @@ import { call } from '../harness/rest.ts';
 
 const prefixes = ['in-snapshot', 'in-log'];
 
-async function captureIn(path: string): Promise<RegistryCapture> {
+export async function captureIn(path: string): Promise<RegistryCapture> {
   const decoder = new CaptureDecoder();
   await withFile(path, (file) => readBackupFile(file, (chunk) => decoder.push(chunk)));
   return decoder.finish();
