@@ -1,14 +1,14 @@
 /** The clients and the command line of each published build, unchanged, against a member of this build. */
 
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type * as Rest from '../../../src/client/index.ts';
-import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
+import { Cluster, clusterSecret } from '../../harness/cluster.ts';
 import { outputOf, runPython, startPython } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programOf, recentBuilds } from './packages.ts';
+import { startGateway } from './gateway.ts';
+import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, recentBuilds } from './packages.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -98,13 +98,7 @@ test.each(Object.entries(builds))('the command line of %s works', async (build, 
 });
 
 test.each(buildsWithLevels)('the gateway of %s works', async (build) => {
-  const [port] = await freePorts(1);
-  const flags = ['--endpoints', cluster.grpcAddresses.join(), '--port', String(port)];
-  const program = programOf(await buildPackage(builds[build]));
-  const gateway = spawn(process.execPath, [program, 'gateway', ...flags], { env: {}, stdio: 'ignore' });
-  onTestFinished(() => void gateway.kill('SIGKILL'));
-  const url = `http://127.0.0.1:${port}`;
-  await expect.poll(async () => (await call(url, 'GET', '/v1/services')).status).toBe(200);
+  const url = await startGateway(await buildPackage(builds[build]), cluster.grpcAddresses);
   const name = nameOf('gateway', build);
   expect((await call(url, 'POST', '/v1/services', registration(name, 'a'))).status).toBe(201);
   expect((await call(url, 'PUT', `/v1/services/${name}/a/heartbeat`)).status).toBe(204);

@@ -15,9 +15,10 @@ import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
-import { call, registration } from '../../harness/rest.ts';
-import { isMissing, startProgram } from '../programs/program.ts';
-import { repeat, until } from './load.ts';
+import { registration } from '../../harness/rest.ts';
+import { isMissing } from '../programs/program.ts';
+import { startGateway } from './gateway.ts';
+import { repeat } from './load.ts';
 import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
 
 const [oldMember, newMember, otherNewMember] = [0, 1, 2];
@@ -36,14 +37,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop());
 
-async function startOldGateway(): Promise<string> {
-  const [port] = await freePorts(1);
-  const flags = ['--endpoints', String(cluster.grpcAddresses[newMember]), '--port', String(port)];
-  startProgram(process.execPath, [programOf(old), 'gateway', ...flags], { env: {} });
-  const url = `http://127.0.0.1:${port}`;
-  await until('the gateway', async () => (await call(url, 'GET', '/v1/services')).status === 200);
-  return url;
-}
+const startOldGateway = () => startGateway(old, [String(cluster.grpcAddresses[newMember])]);
 
 /** This gateway runs in the test's process, because the command would discover the new members. */
 async function startNewGateway(): Promise<string> {

@@ -2,10 +2,13 @@ import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { buildRelease, commitOfLevelEleven } from '../released-programs.ts';
+import { buildRelease } from '../released-programs.ts';
+import { builds } from './packages.ts';
 
-test("the drain of 0.4.0 stops a bad release at today's members, and repairs it", { timeout: 180_000 }, async () => {
-  const program = await buildRelease(commitOfLevelEleven);
+const buildsWithRuns = ['level 11', 'level 12'] as const;
+
+test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) => {
+  const program = await buildRelease(builds[build]);
   const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const url = cluster.url(0);

@@ -1,4 +1,4 @@
-/** The `setup` of 0.4.0 installs a member and a host, and both are then upgraded. */
+/** The `setup` of a release installs a member and a host, and both are then upgraded. */
 
 import { randomInt } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
@@ -47,8 +47,10 @@ async function expectWriteAt(number: number, ID: string): Promise<void> {
   });
 }
 
-test.runIf(canRunAsNobody)('the files and the invitations of the old setup keep working (needs root)', async () => {
-  const old = programOf(await buildPackage(builds['level 11']));
+const testEachSetup = test.runIf(canRunAsNobody).each(['level 11', 'level 12'] as const);
+
+testEachSetup('the files and the invitations of the setup of %s keep working (needs root)', async (build) => {
+  const old = programOf(await buildPackage(builds[build]));
   const [member, host] = [machineWith(old), hostWith(old, 7)];
   const found = `chora-manifest setup --host ${network}1`;
   const invite = "chora-manifest nodes invite 'db-*' --write pg,web --uses 2";
@@ -71,7 +73,9 @@ test.runIf(canRunAsNobody)('the files and the invitations of the old setup keep 
     await expectWriteAt(7, name);
     await expect.poll(() => read('get pg')).toMatchObject([{ id, lease_id, status: 'up' }]);
   }
-  expect(host.has('var/lib/chora-manifest-agent/machine')).toBe(true);
+  // The setup of 0.4.0 did not record the machine, so the agent does that.
+  const recordedIn = build === 'level 11' ? 'var/lib/chora-manifest-agent' : 'etc/manifest-agent';
+  expect(host.has(`${recordedIn}/machine`)).toBe(true);
 
   // Each release accepts an invitation that the other has printed.
   await run(hostWith(fastProgram(), 8), enrol);
