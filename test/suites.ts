@@ -66,7 +66,7 @@ export const core: readonly string[] = [
   ...testsIn('registry', { except: ['key-store', 'refused-copies', 'whole-state'] }),
   ...testsIn('registry/catalog', { except: ['record-memory'] }),
   ...testsIn('registry/locks'),
-  ...testsIn('roster', { except: ['days', 'footprint'] }),
+  ...testsIn('roster', { except: ['days', 'flood', 'footprint'] }),
   ...testsIn('member/leases'),
   ...testsIn('member/log', { except: ['lag-detector', 'stored-state'] }),
   ...testsIn('model/queries'),
@@ -102,6 +102,7 @@ export const background: readonly string[] = [
   'registry/key-store',
   'registry/whole-state',
   'roster/days',
+  'roster/flood',
   'simulation/fleet/seeds',
   'simulation/fleet/stories',
   'simulation/simulation',
@@ -325,7 +326,7 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['process/setup/setup', 'agent/enrolled-machine'],
     knownBug: null,
   },
-  ...['agent', 'clients', 'data', 'surface', 'syncs'].map((name) => ({
+  ...['agent', 'by-name', 'chart', 'clients', 'data', 'surface', 'syncs'].map((name) => ({
     file: `process/released-packages/${name}`,
     coveredBy: ['process/released-data', 'process/first-release', 'process/migration', 'proto/proto'],
     knownBug: null,

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster, fastProgram } from '../harness/cluster.ts';
 
 /** Runs the code of README.md and the first examples of the manual as printed, except for ports and for the length of commands that never end. */
@@ -75,9 +75,10 @@ const unordered = (output: string) =>
     .filter((line) => line !== 'waiting for billing (at most 60s)')
     .sort();
 
-test('a program is registered while it runs, and other members return it', async () => {
+/** Registers the README's program, and waits for it. The result returns what both commands have printed so far. */
+async function startProgram() {
   const [register = '', find = ''] = blockWith('process.exit, 60000').split(' &\n');
-  // The other tests need the program, so it crashes only when the last test creates a file.
+  // The program crashes only when a test creates a file.
   const program = register.replace(
     'setTimeout(process.exit, 60000, 7)',
     `setInterval(() => fs.existsSync('${folder}/crash') && process.exit(7), 200)`,
@@ -95,7 +96,12 @@ test('a program is registered while it runs, and other members return it', async
     printed += text;
   });
   const found = await run(`exec 2>&1; ${find}`);
-  await expect.poll(() => unordered(printed + found)).toEqual(unordered(local(shownTable)));
+  return () => printed + found;
+}
+
+test('a program is registered while it runs, and other members return it', async () => {
+  const output = await startProgram();
+  await expect.poll(() => unordered(output())).toEqual(unordered(local(shownTable)));
   const statuses = cluster.urls.map(async (url) => (await fetch(`${url}/v1/services/billing`)).status);
   expect(await Promise.all(statuses)).toEqual([200, 200, 200]);
 });
@@ -103,55 +109,6 @@ test('a program is registered while it runs, and other members return it', async
 test('a program calls it by its name', async () => {
   await expect.poll(async () => (await fetch(`http://localhost:${servicePort}`)).ok).toBe(true);
   expect(await run(blockWith('fetchByName(client)('))).toBe('invoice 7\n');
-});
-
-test('the programs in Python and TypeScript find it', async () => {
-  for (const [part, file, program] of [
-    ['from chora_manifest_client', 'reports.py', 'python3'],
-    ["from 'chora-manifest'", 'invoices.mjs', 'node'],
-  ] as const) {
-    writeFileSync(join(folder, file), blockWith(part));
-    expect(await run(`${program} ${join(folder, file)}`)).toBe(`http://localhost:${servicePort}\n`);
-  }
-});
-
-test('every curl command of the page on REST prints what the page shows', async () => {
-  const steps = [...read('docs/rest.md').matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
-  expect(steps.length).toBeGreaterThan(5);
-  const withoutCounters = (json: string) => json.trim().replaceAll(/\d{15}|\d{4}-[\d:.T-]+Z|[\da-f-]{36}/g, 'N');
-  for (const [, code = '', shown = ''] of steps) {
-    if (code.includes('/v1/watch')) {
-      const events = await run(`${local(code).trim()} --max-time 3 || true`);
-      expect(events).toMatch(/event: current\n.*"id":"pdf-1".*event: synced/s);
-    } else expect(withoutCounters(await run(local(code))), code).toBe(withoutCounters(shown));
-  }
-});
-
-test('every command line works', async () => {
-  const code = blockWith('graph billing --dependents')
-    .replace(/(chora-manifest watch --initial)/, 'timeout 5 $1 || true')
-    .replaceAll('chora-manifest', `node '${fastProgram()}'`);
-  const said = await run(`set -e\n${code}`);
-  expect(said).toMatch(/billing[\s\S]*web/);
-  expect(said).toContain('current');
-});
-
-test('with the variables that name all members, the programs start while the first member is down', async () => {
-  const advice = text
-    .split('\n')
-    .filter((line) => line.includes('#list-all-members'))
-    .join();
-  const variables = Object.entries({
-    MANIFEST_URL: cluster.members.map(({ rest }) => `http://localhost:${rest}`),
-    MANIFEST_ENDPOINTS: cluster.members.map(({ grpc }) => `localhost:${grpc}`),
-  })
-    .filter(([name]) => advice.includes(name))
-    .map(([name, addresses]) => `${name}=${addresses}`);
-  await cluster.kill(0);
-  await cluster.leader();
-  for (const command of [`python3 ${join(folder, 'reports.py')}`, `node ${join(folder, 'invoices.mjs')}`]) {
-    expect(await run(`${variables.join(' ')} ${command}`)).toBe(`http://localhost:${servicePort}\n`);
-  }
 });
 
 test('`why` names the crash of the program', async () => {
@@ -162,4 +119,61 @@ test('`why` names the crash of the program', async () => {
       await run(`exec 2>&1; export MANIFEST_URL=${cluster.urls.join()}; ${blockWith('wait; npx chora-manifest why')}`),
     ),
   ).toBe(comparable(shownCause));
+});
+
+// These tests come last, because `why` would also report the instances that they leave to expire.
+describe('while the program runs again', () => {
+  beforeAll(async () => {
+    rmSync(join(folder, 'crash'), { force: true });
+    await startProgram();
+  });
+
+  test('the programs in Python and TypeScript find it', async () => {
+    for (const [part, file, program] of [
+      ['from chora_manifest_client', 'reports.py', 'python3'],
+      ["from 'chora-manifest'", 'invoices.mjs', 'node'],
+    ] as const) {
+      writeFileSync(join(folder, file), blockWith(part));
+      expect(await run(`${program} ${join(folder, file)}`)).toBe(`http://localhost:${servicePort}\n`);
+    }
+  });
+
+  test('every curl command of the page on REST prints what the page shows', async () => {
+    const steps = [...read('docs/rest.md').matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
+    expect(steps.length).toBeGreaterThan(5);
+    const withoutCounters = (json: string) => json.trim().replaceAll(/\d{15}|\d{4}-[\d:.T-]+Z|[\da-f-]{36}/g, 'N');
+    for (const [, code = '', shown = ''] of steps) {
+      if (code.includes('/v1/watch')) {
+        const events = await run(`${local(code).trim()} --max-time 3 || true`);
+        expect(events).toMatch(/event: current\n.*"id":"pdf-1".*event: synced/s);
+      } else expect(withoutCounters(await run(local(code))), code).toBe(withoutCounters(shown));
+    }
+  });
+
+  test('every command line works', async () => {
+    const code = blockWith('graph billing --dependents')
+      .replace(/(chora-manifest watch --initial)/, 'timeout 5 $1 || true')
+      .replaceAll('chora-manifest', `node '${fastProgram()}'`);
+    const said = await run(`set -e\n${code}`);
+    expect(said).toMatch(/billing[\s\S]*web/);
+    expect(said).toContain('current');
+  });
+
+  test('with the variables that name all members, the programs start while the first member is down', async () => {
+    const advice = text
+      .split('\n')
+      .filter((line) => line.includes('#list-all-members'))
+      .join();
+    const variables = Object.entries({
+      MANIFEST_URL: cluster.members.map(({ rest }) => `http://localhost:${rest}`),
+      MANIFEST_ENDPOINTS: cluster.members.map(({ grpc }) => `localhost:${grpc}`),
+    })
+      .filter(([name]) => advice.includes(name))
+      .map(([name, addresses]) => `${name}=${addresses}`);
+    await cluster.kill(0);
+    await cluster.leader();
+    for (const command of [`python3 ${join(folder, 'reports.py')}`, `node ${join(folder, 'invoices.mjs')}`]) {
+      expect(await run(`${variables.join(' ')} ${command}`)).toBe(`http://localhost:${servicePort}\n`);
+    }
+  });
 });

@@ -3,7 +3,6 @@ import { inOneGo } from '../../src/base/slices.ts';
 import type { Metadata } from '../../src/model/records.ts';
 import { countText } from '../../src/model/verdict.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { timeLimit } from '../background/time-limit.ts';
 import { captureOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
 
@@ -133,18 +132,6 @@ test('a process that returns before its death is noticed does not repair another
   stage.start('web/new', { host: 'host-a' });
   stage.lapse('web/a', 'removed');
   expect(stage.verdict()).toMatchObject({ failed: 1, failure: { instance: 'b' }, spare_failure: { instance: 'a' } });
-});
-
-test('a flood of departures is forgotten before the alarm of a quiet service', { timeout: timeLimit(120_000) }, () => {
-  run('a');
-  stage.crash('web/a');
-  for (let job = 0; job < 51_000; job++) stage.start(`flood/i${job}`);
-  for (let job = 0; job < 25_000; job++) stage.crash(`flood/i${job}`);
-  expect(throughSnapshot(stage.state).rosters.of('flood')[0]?.usual).toBe(51_000);
-  for (let job = 25_000; job < 51_000; job++) stage.crash(`flood/i${job}`);
-  expect(stage.verdict()).toMatchObject({ state: 'down', failed: 1 });
-  expect(stage.verdict('flood').state).toBe('down');
-  expect(stage.verdict('flood').failed).toBeLessThan(30_000);
 });
 
 test('the first instance that returns after a long outage does not end the count of the others', () => {
