@@ -1,6 +1,6 @@
 /** Holds a restart back for what callers report. Their alarms are in no log entry, so the guard of the registry ignores them. */
 
-import { currentMs } from '../../model/causes/call-reports.ts';
+import { currentMs, reportEveryMs } from '../../model/causes/call-reports.ts';
 import { countOf, type Shortfall } from '../../model/drains/guard.ts';
 import type { PastChange } from '../../model/history.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
@@ -11,6 +11,9 @@ import type { TargetContext, TargetReading } from './target.ts';
 
 /** An alarm needs two successive reports, which arrive within this time after an instance has got traffic. */
 const firstAlarmMs = currentMs;
+
+/** A member that has started has its alarms again after this time, which allows for one lost report. */
+const relearnMs = firstAlarmMs + reportEveryMs;
 
 /** No watch reports the end of an alarm, so a waiting run asks again after this many seconds. */
 const lookSeconds = 5;
@@ -44,6 +47,7 @@ export class CallerGuard {
   readonly #context: TargetContext;
   /** When callers have had their time after each return, by its revision. A wrong wall clock cannot lengthen the wait. */
   readonly #heardAtMs = new Map<number, number>();
+  #hasSeenAlarm = false;
 
   constructor(context: TargetContext) {
     this.#context = context;
@@ -61,7 +65,8 @@ export class CallerGuard {
    * @throws HeldBack if the run must not stop an instance that is in use
    */
   async guard(seen: TargetReading, report: ServiceReport, isRepair: boolean): Promise<void> {
-    if (!report.hasCallers) return;
+    this.#hasSeenAlarm ||= report.failing.length > 0;
+    if (!report.hasDependents && !this.#hasSeenAlarm) return;
     const returns = await report.returns();
     // A rollback must reach each instance that a bad release has reached.
     if (isRepair && returns.has(seen.record.id)) return;
@@ -75,9 +80,14 @@ export class CallerGuard {
     const leftMsOf = ({ id }: InstanceRecord): number => this.#leftMsAfter(returns.get(id));
     const untried = restarted.filter((each) => !each.draining && leftMsOf(each) > 0);
     const ids = untried.map(({ id }) => id);
+    const mayLackAlarms = !isRepair && (this.#hasSeenAlarm || restarted.length > 0);
+    const relearnsMs = mayLackAlarms ? relearnMs - (await report.memberUptimeMs()) : 0;
+    const later = { ...count, retry_in: Math.ceil(Math.max(relearnsMs, ...untried.map(leftMsOf)) / 1_000) };
+    if (relearnsMs > 0)
+      throw new TooEarly(later, 'A member has just started, and does not know yet whether calls fail.');
     if (untried.length === 0 || hasRoom(this.count(seen, report, ids))) return;
     throw new TooEarly(
-      { ...count, retry_in: Math.ceil(Math.max(...untried.map(leftMsOf)) / 1_000) },
+      later,
       `Callers have ${firstAlarmMs / 1_000} s to report whether calls to ${namesOf(untried)} fail after a restart.`,
     );
   }

@@ -27,7 +27,7 @@ export class ServiceReport {
   /** The number of further such instances, which the verdict does not name. */
   readonly unnamedFailing: number;
   /** Callers report only failures, so the registry otherwise knows them only from their declared dependencies. */
-  readonly hasCallers: boolean;
+  readonly hasDependents: boolean;
   readonly #name: string;
   readonly #verdicts: readonly EnvironmentVerdict[];
   readonly #context: TargetContext;
@@ -53,7 +53,14 @@ export class ServiceReport {
     this.failing = verdicts.flatMap(({ failing_calls }) => failing_calls?.instances ?? []);
     const total = verdicts.reduce((sum, each) => sum + each.serving - countWorking(each), 0);
     this.unnamedFailing = Math.max(0, total - this.failing.length);
-    this.hasCallers = hasDependents || this.failing.length > 0;
+    this.hasDependents = hasDependents;
+  }
+
+  /** Returns for how long the responding member has been running. A start erases its alarms. */
+  async memberUptimeMs(): Promise<number> {
+    const { client, stopped: signal } = this.#context;
+    const [health] = await client.calls.health({ signal }).then((report) => [report], unlessUnreadable);
+    return (health?.uptime_seconds ?? Number.POSITIVE_INFINITY) * 1_000;
   }
 
   /** Returns, for each restarted id, the change that last ended its drain. */

@@ -10,7 +10,7 @@ import type { Run } from './run.ts';
 export type DrainClient = Pick<
   ManifestClient,
   'getInstances' | 'list' | 'catalog' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
->;
+> & { readonly calls: Pick<ManifestClient['calls'], 'health'> };
 
 export interface DrainRequest extends DrainGuard {
   readonly reason?: string | undefined;

@@ -8,7 +8,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import type { HistoryPage, PastChange } from '../../../src/model/history.ts';
 import { nodeNameOf } from '../../../src/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
-import type { ServiceSummary } from '../../../src/model/service.ts';
+import type { HealthReport, ServiceSummary } from '../../../src/model/service.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
 interface Start {
@@ -165,6 +165,7 @@ export class ScriptedRegistry {
   }
 
   readonly client: DrainClient = {
+    calls: { health: async () => ({ uptime_seconds: 86_400 }) as HealthReport },
     catalog: async () => {
       if (this.summary instanceof RegistryError) throw this.summary;
       return [this.summary as ServiceSummary];
