@@ -53,8 +53,8 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
     case 'arrival':
       return arrive(roster, input, hasTwin, isRefined);
     case 'absence':
-      if (input.hasServed) leave(roster, input.seen);
-      else follow(roster, input.seen);
+      if (input.hasServed) leave(roster, input.seen, isRefined);
+      else follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
       break;
@@ -118,11 +118,13 @@ function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy
 }
 
 /** Rule 2: the instance uses up a surplus, or else opens a vacancy. */
-function leave(roster: Roster, seen: InstanceObservation): void {
+function leave(roster: Roster, seen: InstanceObservation, isRefined: boolean): void {
   roster.serving--;
   roster.isLongRunning ||= seen.atMs >= roster.servingSinceMs + lapseMs; // Rule 8.
   if (isFailure(seen) || (seen.wasBrief && !seen.drain)) countFailure(roster, seen); // Rule 7.
-  const hadSurplus = (roster.surplus.pop() ?? 0) > seen.atMs;
+  // An instance in a safe restart returns, and would then be surplus for another ten minutes.
+  const keepsSurplus = isRefined && seen.drain && seen.drain !== 'other' && roster.surplus.length <= roster.serving;
+  const hadSurplus = !keepsSurplus && (roster.surplus.pop() ?? 0) > seen.atMs;
   if (!hadSurplus) roster.open(vacancyAfter(undefined, seen));
   else if (isFailure(seen)) roster.notes.set({ of: seen });
 }
@@ -135,6 +137,13 @@ function keepAsLast(roster: Roster, seen: InstanceObservation): void {
 
 function countFailure(roster: Roster, seen: InstanceObservation): void {
   roster.failureSeries = withFailure(roster.failureSeries, seen);
+}
+
+/** Rule 6: a planned reboot excuses no process that was already unready, so it counts as a restart of that process. */
+function withKeptAlarm({ vacancies }: Roster, seen: InstanceObservation): InstanceObservation {
+  const before = seen.drain === 'node-restart' ? vacancies.own(seen)?.of : undefined;
+  const wasUnready = before?.drain === 'restart' || (before?.fate === 'starting' && !before.drain);
+  return wasUnready && seen.fate !== 'drained' ? { ...seen, drain: 'restart' } : seen;
 }
 
 /** Rules 2 to 4: notes what has become of an instance that did not serve before either. */

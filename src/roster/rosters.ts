@@ -1,5 +1,6 @@
 import { ReportGuard } from '../base/report-guard.ts';
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
+import { readReason } from '../model/causes/recorded-reasons.ts';
 import { siteOfHeader } from '../model/drains/addresses.ts';
 import { type EventHeader, type InstanceHeader, unpackRegistration } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent, RosterPart } from '../model/machine.ts';
@@ -114,7 +115,12 @@ export class Rosters {
     const roster = this.#rosterOf(instance);
     if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: observationOf(event) });
     if (serves && previous) return this.#renew(roster, event, previous);
-    return this.#tell(roster, { type: 'absence', atMs, seen: observationOf(event), hasServed });
+    const seen = observationOf(event);
+    this.#tell(roster, { type: 'absence', atMs, seen, hasServed });
+    // An agent that reached no member during the shutdown reports the stop only after the boot.
+    if (seen.host && this.#isRefined() && readReason(event.reason)?.kind === 'stopped-before-boot')
+      this.#tell(roster, { type: 'boot', atMs, hosts: [seen.host] });
+    return undefined;
   }
 
   #arrive(event: EventHeader): Vacancy | undefined {

@@ -31,7 +31,7 @@ test('on 200 generated days, the alarm disagrees with the truth only within the 
     }
   }
   // docs/internals/roster.md has these figures. A change of a rule must not make them worse.
-  expect(minutes).toEqual({ hidden: 843, ofFailure: 11_523, falseAlarms: 1_785, ofCalm: 75_993 });
+  expect(minutes).toEqual({ hidden: 813, ofFailure: 11_523, falseAlarms: 1_785, ofCalm: 75_993 });
 });
 
 test('a member that restarts from a snapshot every minute has the rosters of one that never restarts', {

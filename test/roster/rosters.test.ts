@@ -173,3 +173,14 @@ test('a verdict on only a part of a roster does not offer its own count to expec
   expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2 });
   expect(stage.verdict().ends_with_expect).toBeUndefined();
 });
+
+test('a safe restart soon after a scale-out does not hide a later crash', () => {
+  run('ab');
+  stage.start('web/c');
+  stage.wait(540);
+  for (const draining of [true, false])
+    stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining, force: true, restart: true });
+  stage.wait(360);
+  stage.crash('web/b');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2, served_before: 3 });
+});

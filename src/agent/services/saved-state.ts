@@ -1,5 +1,6 @@
 /** Decides which parts of its saved state an agent can still trust when it starts. */
 
+import { readReason, writeReason } from '../../model/causes/recorded-reasons.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import { plainReasons } from '../containers/states.ts';
@@ -43,6 +44,15 @@ export function firstInstances(
       instances.set(key, { ...instances.get(key), key, endings: [{ service, reason }] });
   }
   return [...instances.values()];
+}
+
+/** Says in the reason of each unreported stop that the host has rebooted since, so that the registry awaits the instance. */
+export function withBootInEndings(instance: SavedInstance): SavedInstance {
+  const reason = writeReason({ kind: 'stopped-before-boot' });
+  const endings = instance.endings?.map((each) =>
+    readReason(each.reason)?.kind === 'stopped' ? { ...each, reason } : each,
+  );
+  return endings ? { ...instance, endings } : instance;
 }
 
 /**

@@ -35,6 +35,7 @@ interface Fields {
   'out-of-memory': object;
   /** The process was asked to end. */
   stopped: { signal: string };
+  'stopped-before-boot': object;
   /** The container was removed before its agent could learn how it had ended. */
   'container-gone': object;
   /** SIGKILL ended a container whose engine does not announce every stop. */
@@ -109,6 +110,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   exception: worded(({ name }) => `exception ${name}`, /^exception (?<name>\S+)$/),
   'out-of-memory': fixed('out of memory'),
   stopped: worded(({ signal }) => `stopped by ${signal}`, /^stopped by (?<signal>SIG[A-Z0-9]+)$/),
+  'stopped-before-boot': fixed('stopped during a shutdown'),
   'container-gone': fixed('the container no longer runs'),
   'container-killed-or-stopped': fixed('the container was killed, or its stop timed out'),
   'container-changed': fixed('the container no longer defines this service'),

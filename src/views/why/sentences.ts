@@ -147,6 +147,7 @@ function agentEndingText(reason: string | undefined): string | undefined {
     case 'exit':
       return `ended with ${reason}`;
     case 'stopped':
+    case 'stopped-before-boot':
       return `was ${reason}`;
     case 'container-gone':
       return 'lost its container, and the agent does not know whether it crashed or was stopped';

@@ -20,6 +20,7 @@ const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   'out-of-memory': ['out of memory', {}],
   exception: ['exception ValueError', { name: 'ValueError' }],
   stopped: ['stopped by SIGTERM', { signal: 'SIGTERM' }],
+  'stopped-before-boot': ['stopped during a shutdown'],
   'container-gone': ['the container no longer runs'],
   'container-killed-or-stopped': ['the container was killed, or its stop timed out'],
   'container-changed': ['the container no longer defines this service'],
