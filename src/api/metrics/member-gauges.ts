@@ -3,7 +3,7 @@
  * the table of docs/metrics.md.
  */
 export const memberGauges: Readonly<Record<string, string>> = {
-  needs_attention: '1 while "chora-manifest status" has advice',
+  needs_attention: '1 while this member logs advice',
   raft_has_leader: '1 if this member knows a leader',
   raft_is_leader: '1 if this member is the leader',
   raft_term: 'Current term',
