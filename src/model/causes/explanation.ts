@@ -22,7 +22,7 @@ export interface WhyQuery {
  * - `heartbeats`: the heartbeats stopped.
  * - `registry`: the registry itself restarted, was restored, or had no leader.
  * - `source`: the source of the instances reported them as unhealthy, removed them, or was not renewed.
- * - `node`: the agent of the instances' node stopped sending heartbeats, or a check of that node failed.
+ * - `node`: the agent of the instances' node stopped sending heartbeats, or that node failed a check or rebooted.
  */
 export const causes = [
   'crash',

@@ -9,7 +9,7 @@ import { append, callerKeyOf } from '../verdict/calls.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
-import { listOf, timeOf } from '../why/sentences.ts';
+import { counted, listOf, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
@@ -41,10 +41,11 @@ export function* findingCallFacts(
     for (const [called, all] of [...byCalled].slice(0, Math.max(0, maxReasons + 1 - paths.size))) {
       paths.set(called, [...path, called]);
       const isAtFault = findings.get(called)?.some(({ role }) => role === 'fails');
-      const [atMs, text] = [
-        Math.min(...all.map(({ sinceMs }) => sinceMs)),
-        sentencesOnCalls(all, () => called).join(' '),
-      ];
+      const atMs = Math.min(...all.map(({ sinceMs }) => sinceMs));
+      const text = sentencesOnCalls(all, (some) => {
+        const { size } = new Set(some.map(({ id }) => id));
+        return size < (catalog.service(called)?.size ?? 0) ? `${counted(size, 'instance')} of ${called}` : called;
+      }).join(' ');
       facts.push({ kind: 'dependency', subject: called, atMs, text, ...(isAtFault && { path: [...path, called] }) });
     }
   }

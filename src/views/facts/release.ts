@@ -33,13 +33,23 @@ export function* findingRelease(
 /** @param known the versions that ran before the events */
 function* findingLatest(events: Scene['events'], known: Set<string>): Sliced<Release | undefined> {
   let release: Release | undefined;
+  // These ids have the version of the release now.
+  const released = new Set<string>();
   for (const event of events) {
     if (slice.isOver()) yield;
-    const { version } = event.instance.registration;
+    const { id, version } = event.instance.registration;
     if (event.previous) known.add(event.previous.registration.version);
     const previousVersion = known.has(version) || isRemoval(event) ? undefined : [...known].at(-1);
-    if (previousVersion && statedVersion(version)) release = { event, previousVersion };
+    if (previousVersion && statedVersion(version)) {
+      release = { event, previousVersion };
+      released.clear();
+    }
     known.add(version);
+    const latest = release?.event.instance.registration.version ?? '';
+    if (version === latest && !isRemoval(event)) released.add(id);
+    else released.delete(id);
+    // After a rollback, the next attempt with the same version is a new release.
+    if (released.size === 0 && version !== (event.previous?.registration.version ?? latest)) known.delete(latest);
   }
   return release;
 }

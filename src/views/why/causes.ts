@@ -37,9 +37,17 @@ export interface RegistryFacts {
   readonly refusals: Refusals;
 }
 
-/** Names the recorded cause of an outage. `contrast.ts` judges the guesses. */
-export function ownCauseOf({ loss }: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
+/**
+ * Names the recorded cause of an outage. `contrast.ts` judges the guesses.
+ * @param bootedNode the node that rebooted under the instance
+ */
+export function ownCauseOf(
+  { loss }: Outage,
+  { clusterEvents, refusals }: RegistryFacts,
+  bootedNode?: string,
+): OwnCause {
   const { kind, instance } = loss;
+  if (bootedNode) return { cause: 'node', clause: `the node ${bootedNode} rebooted` };
   const refusal = refusalOf(loss, refusals);
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.

@@ -22,6 +22,7 @@ import { findingEarlierFailures } from '../facts/instances.ts';
 import { describingLosses } from '../facts/reasons.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { worstNodeProblems } from '../nodes.ts';
+import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
@@ -29,17 +30,18 @@ import { contrasting, ofDependency, ofRegistry, ofRelease, type Suspect } from '
 import { type DependencySearch, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
-import { type Inquiry, type Investigation, investigate } from './investigation.ts';
+import { findBootedNode, type Inquiry, type Investigation, investigate } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
 import { isCrash } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
-import { nodeClauseOf, summaryOfNodes } from './node-cause.ts';
+import { summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import { type Account, answeringPresent, focusing } from './present.ts';
 import { timeOf } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import { describingOutage, isStated, periodOf, reasonOf, sentencesOnSuspects } from './summary.ts';
 import { findingDependents, findSurroundings } from './surroundings.ts';
+import { shortlyMs } from './timeline.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
 const budgets = { service: 120, dependencies: 150, surroundings: 100, leaders: 50 } as const;
@@ -165,12 +167,18 @@ async function explainPast(means: Means, inquiry: Inquiry): Promise<Explanation>
   const events = outage?.loop ? [] : past.events.filter(({ instance }) => timeline.includes(instance));
   const earlier = await reader.run(findingEarlierFailures(events, inquiry.atMs ?? 0, outage?.losses ?? []));
   const recent = (await reader.run(describingLosses(means, [], earlier))).map(({ text }) => text);
+  // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
+  const calls = means.calls && { ...means.calls, nowMs: Number.POSITIVE_INFINITY };
+  const { catalog } = state;
+  const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, inquiry.environment));
+  const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
   const sentences = [
     period && `${inquiry.service} ${period}`,
     found.summary,
     ...suspects,
     usual > 0 && `At that time, ${count}.`,
     ...recent,
+    ...failedCalls.filter(isNear).map(({ at, text }) => `At ${timeOf(Date.parse(at))}, ${text}`),
   ];
   return completed(means, inquiry, investigation, { ...found, summary: sentences.filter(Boolean).join(' ') });
 }
@@ -213,7 +221,9 @@ async function explainOutage(
   const { own, chain, suspects } = found;
   const likely = suspects.flatMap(({ cause, against }) => (against ? [] : cause));
   const cause = likely[0] ?? (loss.event || own.refusal ? own.cause : undefined);
-  const reason = isStated(loss, story) ? undefined : reasonOf(story);
+  // The current facts show only the crash, and not the reboot behind it.
+  const isReboot = own.cause === 'node' && loss.kind === 'crash';
+  const reason = isStated(loss, story) && !isReboot ? undefined : reasonOf(story);
   const sentences = [
     isPresent && reason && loss.event && `It began when ${reason}.`,
     ...(await reader.run(describingOutage(story, !isPresent))),
@@ -248,7 +258,7 @@ async function findCauses(
   hasFailedNode: boolean,
 ) {
   const [{ reader, catalog }, { loss }] = [sources, outage];
-  const recorded = ownCauseOf(outage, registry);
+  const recorded = ownCauseOf(outage, registry, await findBootedNode(reader, loss));
   const around = await findSurroundings(sources, outage, { left: budgets.surroundings });
   const { affected, together, dependents } = around;
   const judge = (theory: Parameters<typeof contrasting>[0]) => reader.run(contrasting(theory, outage, together));
@@ -256,7 +266,7 @@ async function findCauses(
   const isExplained = recorded.refusal || (gap && !gap.against);
   const silence = isExplained || isCrash(loss.removal) ? undefined : around.silence;
   // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
-  const isOwn = recorded.refusal || nodeClauseOf(loss) || silence?.host || hasFailedNode;
+  const isOwn = recorded.refusal || recorded.cause === 'node' || silence?.host || hasFailedNode;
   const failedFirst = isOwn ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
   const root = failedFirst.at(-1);
   const suspects: Suspect[] = [];
@@ -271,7 +281,7 @@ async function findCauses(
   const chain = suspects.some(({ against }) => !against) ? failedFirst : [];
   if (gap) suspects.push(gap);
   if (loss.release && !isOwn && !silence) suspects.push(await judge(ofRelease(loss, loss.release, dependents)));
-  const region = nodeClauseOf(loss) ? undefined : around.region;
+  const region = recorded.cause === 'node' ? undefined : around.region;
   return {
     own: recorded,
     affected,

@@ -2,12 +2,12 @@ import { collecting } from '../../base/lazy-list.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { agentService } from '../../model/nodes/nodes.ts';
+import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
-import { earliestMsOf } from './losses.ts';
+import { earliestMsOf, type Loss } from './losses.ts';
 import { type FoundOutage, findingOutage, isPassing, type OutageQuery } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { shortlyMs } from './timeline.ts';
@@ -146,6 +146,20 @@ async function readBoots(reader: EventReader, events: readonly RegistryEvent[], 
   for await (const batch of reader.walk({ ...walk, direction: 1 }))
     boots.push(...batch.events.filter((event) => event.atMs <= limitMs && bootedHostsOf(event).length > 0));
   return boots;
+}
+
+/** Returns the node of a crashed instance if that node has booted between the registration and the report of the crash. */
+export async function findBootedNode(
+  reader: EventReader,
+  { kind, instance, event }: Loss,
+): Promise<string | undefined> {
+  const node = nodeNameOf(instance.registration);
+  if (kind !== 'crash' || !event || node === undefined) return undefined;
+  const limitMs = Math.max(instance.registeredAtMs, event.atMs - noticeMs);
+  const isBoot = (each: RegistryEvent) => each.atMs > limitMs && bootedHostsOf(each).includes(node.toLowerCase());
+  const walk = { service: agentService, from: event.revision, limitMs, budget: { left: bootsBudget } };
+  for await (const batch of reader.walk({ ...walk, direction: -1 })) if (batch.events.some(isBoot)) return node;
+  return undefined;
 }
 
 /**

@@ -181,8 +181,8 @@ export class Timeline {
     if (!before && !isIncluded) return;
     const after = isIncluded && !isRemoval(event) ? instance : null;
     this.latest = instance;
-    if (after && after.registration.version !== before?.registration.version) this.#noteVersion(event);
     if (before) this.#count(before, -1);
+    if (after && after.registration.version !== before?.registration.version) this.#noteVersion(event);
     if (after) this.#count(after, 1);
     // An instance that moves to another environment has left this one.
     const kind = isIncluded ? kindOfChange(event) : 'stop';
@@ -204,9 +204,9 @@ export class Timeline {
     const { version } = event.instance.registration;
     const previousVersion = this.#version;
     const instances = this.#instancesOfVersion.get(version);
-    if (instances) return;
-    this.#version = version;
-    if (previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
+    // A version that has kept running becomes the current one again when its successor is rolled back.
+    if (!instances || !this.#instancesOfVersion.get(previousVersion ?? '')) this.#version = version;
+    if (instances || previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
     const release = { event, previousVersion };
     this.releases.push(release);
     const isRollback =

@@ -32,10 +32,14 @@ export interface Reports {
   /** What the tool `cluster_status` tells an AI agent about services and nodes. */
   readonly tool: Readonly<Record<string, unknown>>;
   readonly why: Explanation;
+  /** True if the member has applied an entry while the reports were read. */
+  readonly hasRaced: boolean;
 }
 
 /** @throws RegistryError if the member cannot serve */
-export async function readReports({ registry }: Member, { name, environment }: Service): Promise<Reports> {
+export async function readReports(member: Member, { name, environment }: Service): Promise<Reports> {
+  const { registry } = member;
+  const { appliedIndex } = member.status();
   const [{ value: overview }, { value: why }] = await Promise.all([
     registry.overview(),
     registry.why({ service: name, environment }),
@@ -62,6 +66,7 @@ export async function readReports({ registry }: Member, { name, environment }: S
     overview: narrowed,
     tool,
     why,
+    hasRaced: member.status().appliedIndex !== appliedIndex,
   };
 }
 

@@ -80,6 +80,32 @@ test('why names a release whose instances fail their callers, unless one of them
   });
 });
 
+test('why names a release that was rolled back, and is tried again later', async () => {
+  for (const version of ['2.0.0', '1.0.0', '2.0.0']) {
+    world.wait(900);
+    world.start('billing/billing-1', { version });
+  }
+  world.calls.nowMs = world.wallMs;
+  report('shop', { 'billing-1': '500', 'billing-2': undefined });
+  expect(await whyOf(world, 'billing')).toHaveProperty('cause', 'release');
+});
+
+test('the report on a caller does not take the calls to one instance for all calls to the service', async () => {
+  report('shop', { 'billing-1': '500', 'billing-2': undefined });
+  expect((await whyOf(world, 'shop')).summary).toContain('10 of 10 calls from shop to 1 instance of billing got 500.');
+});
+
+test('a question about an earlier time gets the failed calls of that time', async () => {
+  const calm = world.now;
+  world.wait(1_800);
+  world.calls.nowMs = world.wallMs;
+  const hanging = new Date(world.wallMs + 15_000).toISOString();
+  report('shop', { 'stock-1': 'timeout' });
+  world.wait(120);
+  expect((await whyOf(world, 'stock', undefined, hanging)).summary).toContain('from shop to stock-1 timed out');
+  expect((await whyOf(world, 'stock', undefined, calm)).summary).not.toContain('timed out');
+});
+
 test('why follows the failing calls to the deepest failing service, which ranks first', async () => {
   const start = world.calls.nowMs;
   report('edge', { 'shop-1': 'timeout' });

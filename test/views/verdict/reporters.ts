@@ -57,13 +57,13 @@ type Read = {
 
 const scheduler = new Scheduler(systemClock);
 
-export function whyOf(world: World, service: string, environment?: string): Promise<Explanation> {
+export function whyOf(world: World, service: string, environment?: string, at?: string): Promise<Explanation> {
   return explain(
     world.state,
     world.history,
     scheduler,
     {},
-    { service, environment },
+    { service, environment, at },
     world.refusals,
     world.records.calls,
   );

@@ -28,6 +28,15 @@ async function expectCleared(cause: string, text: RegExp): Promise<void> {
 }
 
 describe('a release', () => {
+  test('is a suspect again if one instance tries it once more after a rollback', async () => {
+    for (const version of ['2.0.0', '1.0.0', '2.0.0']) {
+      stage.wait(900);
+      stage.start('web/a', { version });
+    }
+    crash('a');
+    expect(await stage.why('web')).toHaveProperty('cause', 'release');
+  });
+
   test('is cleared by another service that crashes with it', async () => {
     release('2.0.0');
     crash('abc');

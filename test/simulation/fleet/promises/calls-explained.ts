@@ -32,8 +32,9 @@ export class CallsExplained {
     const known = this.#knownChain();
     const deepest = known.at(-1)?.name;
     const isOfCalls = verdict?.state === 'failing_calls';
+    const isNamed = (name: string) => new RegExp(` to (\\d+ instances? of )?${name} `).test(summary);
     for (const { name } of known)
-      story.expect('5-called-omitted', summary.includes(` to ${name} `), `why omits that calls to ${name} fail`);
+      story.expect('5-called-omitted', isNamed(name), `why omits that calls to ${name} fail`);
     if (deepest && isOfCalls && this.#hearing.places.every((each) => failing.includes(each) && passesOn(each))) {
       const isLed = blamed !== undefined && !known.slice(0, -1).some(({ name }) => name === blamed);
       story.expect('5-deepest-omitted', isLed, `why leads from ${label} to ${blamed ?? 'nothing'}, not to ${deepest}`);

@@ -41,12 +41,12 @@ export class WhyComplete {
     this.#service = service;
   }
 
-  /** The state can change between the two requests of one look, so an omission counts when the next look repeats it. */
+  /** The state can change between the two requests of one look, so an omission counts when a look without a change repeats it. */
   judge(capacity: Capacity, reports: Reports): void {
     const summary = plain(reports.why.summary);
     const has = (words: string | RegExp) =>
       typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary);
-    const before = this.#omitted;
+    const before = reports.hasRaced ? [] : this.#omitted;
     const omitted: string[] = [];
     for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
       const isSaid = words.every(has);
@@ -101,7 +101,7 @@ export class WhyComplete {
       ...(isListed ? called : []).map(({ service }) => ({
         report,
         text: `calls to ${service} fail`,
-        words: [`from ${name} to ${service}`],
+        words: [new RegExp(`from ${name} to (\\S+ instances? of )?${service}`)],
       })),
     ];
   }
