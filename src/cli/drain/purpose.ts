@@ -4,12 +4,13 @@
  */
 
 import { isSilentAfter } from '../../model/client-partition.ts';
+import { findSuperseded } from '../../model/drains/addresses.ts';
 import { isGuarded } from '../../model/drains/guard.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
-import { HeldBack } from './held-back.ts';
+import { HeldBack, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
 import { ServiceReport } from './service-report.ts';
@@ -88,8 +89,10 @@ export class Purpose {
 
   async #guard(seen: TargetReading, report: ServiceReport, isPlanned: boolean): Promise<void> {
     // If the listed instances leave no room, the registry refuses the drain itself.
-    if (this.#found.isInUse && hasRoom(countWithout(seen, [], this.#context.request.min_up)))
+    if (this.#found.isInUse && hasRoom(countWithout(seen, [], this.#context.request.min_up))) {
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
+      if (!this.#found.repairsCalls) this.#guardSuperseded(seen, report);
+    }
     const count = this.#callers.count(seen, report);
     if (seemsToWork(seen) || hasRoom(count)) return;
     const subject = `${alarmText(seen, report)} ${instanceLabel(seen.record)}`.trimStart();
@@ -101,6 +104,16 @@ export class Purpose {
         count,
         `${subject} has failed while this restart was waiting, and may recover. To repair it instead, start the command again.`,
       );
+  }
+
+  /** The registry counts a dead process beside its successor. A peer at a shared address counts again after a heartbeat. */
+  #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
+    const superseded = findSuperseded(seen.instances);
+    const ids = superseded.map(({ id }) => id);
+    const count = this.#callers.count(seen, report, ids);
+    if (hasRoom(count)) return;
+    const retry_in = Math.ceil(1.5 * Math.max(...superseded.map(({ ttl }) => ttl.heartbeat_interval)));
+    throw new TooEarly({ ...count, retry_in }, 'An instance has been silent since another one took its address.');
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */

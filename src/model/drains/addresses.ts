@@ -30,6 +30,8 @@ export function siteOf(instance: Located): string | undefined {
   return address && locationOf(instance, address);
 }
 
+export const nodeOfSite = (site: string | undefined): string | undefined => site?.split(' ')[2];
+
 /** Works like `siteOf`. Use it in a loop over a service, because it parses only what it needs. */
 export function siteOfHeader({ registration }: InstanceHeader): string | undefined {
   return siteOf(registration.locate?.() ?? unpackRegistration(registration));
@@ -66,6 +68,17 @@ export function hasPeerAtAddress<Each extends Instance | InstanceRecord>(own: Ea
     return other.id !== id && !needsHeartbeats(other) && !isReplaced && siteOf(other) === site;
   };
   return sharesAddress(own, listed) || (site !== undefined && listed.some(isSilentPeer));
+}
+
+/** Returns the instances that have sent no heartbeat since another id registered at their site, and so are probably dead. */
+export function findSuperseded(records: readonly InstanceRecord[]): InstanceRecord[] {
+  const newest = new Map<string | undefined, Life>();
+  for (const life of records.map(lifeOf))
+    if (life.site && life.from > (newest.get(life.site)?.from ?? '')) newest.set(life.site, life);
+  return records.filter((each) => {
+    const successor = needsHeartbeats(each) && newest.get(siteOf(each));
+    return successor && successor.id !== each.id && each.last_heartbeat < successor.from;
+  });
 }
 
 /** Where and when an instance is known to have run. The times of a record are timestamps, which sort as text. */
