@@ -2,6 +2,7 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
+import { nodeOfSite } from '../../model/drains/addresses.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
 import { unpackRegistration } from '../../model/instance-header.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
@@ -67,14 +68,11 @@ export class Hosts {
   }
 
   /** Returns the problems of the service's nodes, each with the failures of the service on that node. */
-  *#findingProblems({ listed, covers }: Scene, lost: readonly Loss[]): Sliced<Map<NodeProblem, readonly Loss[]>> {
+  *#findingProblems(scene: Scene, lost: readonly Loss[]): Sliced<Map<NodeProblem, readonly Loss[]>> {
     const [problems, found] = [yield* this.listingNodeProblems(), new Map<NodeProblem, readonly Loss[]>()];
-    const byPlace = new Map<string | undefined, Loss[]>();
-    for (const { registration } of problems.length > 0 ? (listed?.headers() ?? []) : []) {
-      if (slice.isOver()) yield;
-      if (covers(registration.metadata.environment)) byPlace.set(nodeNameOf(unpackRegistration(registration)), []);
-    }
-    for (const loss of problems.length > 0 ? lost.filter(({ kind }) => isFailureKind(kind)) : []) {
+    if (problems.length === 0) return found;
+    const byPlace = yield* findingOwnNodes(scene);
+    for (const loss of lost.filter(({ kind }) => isFailureKind(kind))) {
       if (slice.isOver()) yield;
       const { registration } = loss.instance;
       const place = nodeNameOf(registration) ?? `at ${endpointsOf(registration.interfaces)[0]?.host}`;
@@ -91,6 +89,21 @@ export class Hosts {
     }
     return found;
   }
+}
+
+/** Returns an empty list of losses for each node on which the service runs or has failed. */
+function* findingOwnNodes({ listed, covers, roster }: Scene): Sliced<Map<string | undefined, Loss[]>> {
+  const byNode = new Map<string | undefined, Loss[]>();
+  for (const { registration } of listed?.headers() ?? []) {
+    if (slice.isOver()) yield;
+    if (covers(registration.metadata.environment)) byNode.set(nodeNameOf(unpackRegistration(registration)), []);
+  }
+  // The roster also knows the failures whose events this member lacks.
+  for (const { kind, of } of roster?.vacancies.all() ?? []) {
+    if (slice.isOver()) yield;
+    if (kind === 'failure' && covers(of.environment)) byNode.set(nodeOfSite(of.site), []);
+  }
+  return byNode;
 }
 
 function factOf(problem: NodeProblem, losses: readonly Loss[]): FoundFact {

@@ -39,6 +39,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
   const earlier = yield* findingEarlierFailures(scene.events, scene.nowMs, losses);
   return [
     ...(yield* describingLosses(scene, losses, earlier)),
+    ...factsOfSilentStarts(losses),
     ...(yield* describingForgotten(forgotten)),
     ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
     ...(warned.size > maxReasons ? [factOfWarning('', [...warned.values()].slice(maxReasons).flat())] : []),
@@ -140,6 +141,14 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
     const subject = group.label ?? group.instance ?? '';
     return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
   });
+}
+
+/** The sentence on a silence covers old and new instances alike. */
+function factsOfSilentStarts(losses: readonly Loss[]): FoundFact[] {
+  const labels = losses.flatMap(({ kind, isStart, instance }) =>
+    isStart && kind === 'heartbeats' ? labelOf(instance) : [],
+  );
+  return labels[0] ? [{ kind: 'loss', subject: labels[0], text: `${subjectOf(labels)} had not become ready.` }] : [];
 }
 
 function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {

@@ -17,6 +17,7 @@ import { servingText, verdictIn } from '../../model/verdict.ts';
 import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
 import { findingEarlierFailures } from '../facts/instances.ts';
 import { describingLosses } from '../facts/reasons.ts';
@@ -134,11 +135,13 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
   const facts = distinctFacts(await reader.run(source.listing(service, verdict, investigation.past.events)));
   const { outage, hasLater } = investigation;
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
-  // A problem of the present is not explained by an outage that is over, unless the instances keep failing.
-  const isRelevant = lasts || hasLater || !verdict.needs_attention || verdict.state === 'flapping';
+  const loops = verdict.state === 'flapping' ? focused.rosters.flatMap(({ failureSeries }) => failureSeries) : [];
+  const isOfLoop = loops.some((series) => isFlapping(series) && series.sinceMs <= (outage?.end?.atMs ?? nowMs));
+  // A problem of the present is not explained by an outage that is over, unless that outage is part of a crash loop.
+  const isRelevant = lasts || hasLater || !verdict.needs_attention || isOfLoop;
   const account =
     outage && isRelevant
-      ? await explainOutage(means, investigation, outage, facts, lasts || verdict.state === 'flapping')
+      ? await explainOutage(means, investigation, outage, facts, lasts || isOfLoop)
       : await reader.run(explainingNoOutage(catalog, focused, investigation, clusterEvents, verdict));
   const present = { records, verdict, facts, claims: state.claims, inquiry, investigation, lasts };
   const answer = await reader.run(answeringPresent(present, account));

@@ -81,6 +81,7 @@ export function* explainingNoOutage(
 /** The roster knows a failure from before this member's history, as on a member that has received a snapshot. */
 function recordedCauseOf({ state, failure, region }: Verdict): Cause | undefined {
   if (!failure || region !== undefined || (state !== 'down' && state !== 'degraded')) return undefined;
+  if (failure.kind === 'reboot' || failure.kind === 'restart') return 'deregistration';
   return failure.node === undefined ? causes.find((cause) => cause === failure.kind) : 'node';
 }
 

@@ -90,7 +90,7 @@ export class TroubleReported {
 
   /** `status` must show a large loss, and several failures, even without an alarm. */
   #judgeMention({ places, serving, changing, usual, unreplaced }: Capacity, { row, lines, status }: Reports): void {
-    const { story } = this.#fleet;
+    const { story, truth } = this.#fleet;
     const { label, name } = this.#service;
     const most = serving.length + changing.length;
     if (unreplaced.length >= severalCrashes) {
@@ -98,7 +98,9 @@ export class TroubleReported {
       story.expect('4-failures-unshown', row !== undefined || lines.length > 0, `status omits that ${failures}`);
     }
     // A service that has run for less than an hour, and whose processes have all stopped cleanly, is a finished job.
-    const isFinished = places.every((place) => place.has('stopped') || place.firstAnswerMs === Infinity);
+    // The registry needs a moment to learn that such a job has started again.
+    const isStopped = (place: Place) => place.since(truth.nowMs - 2_000, ['stopped']).length > 0;
+    const isFinished = places.every((place) => isStopped(place) || place.firstAnswerMs === Infinity);
     if (most * 2 >= usual.least || isFinished) return;
     const isCounted = lines.some((each) => /: (\d+ of \d+ instances|its only instance)/.test(each));
     // A drain has a line of its own, for its instance or for its node.
