@@ -11,5 +11,7 @@ export class HeldBack extends RegistryError {
   }
 }
 
-/** Time alone ends this refusal, after at most `retry_in` seconds. So a run waits for it even without `--wait`. */
+export const maxEvidenceMs = 40_000;
+
+/** The next reports or heartbeats will decide this refusal. So even without `--wait`, a run tries again for `maxEvidenceMs`. */
 export class TooEarly extends HeldBack {}

@@ -108,12 +108,9 @@ export class Purpose {
 
   /** The registry counts a dead process beside its successor. A peer at a shared address counts again after a heartbeat. */
   #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
-    const superseded = findSuperseded(seen.instances);
-    const ids = superseded.map(({ id }) => id);
+    const ids = findSuperseded(seen.instances).map(({ id }) => id);
     const count = this.#callers.count(seen, report, ids);
-    if (hasRoom(count)) return;
-    const retry_in = Math.ceil(1.5 * Math.max(...superseded.map(({ ttl }) => ttl.heartbeat_interval)));
-    throw new TooEarly({ ...count, retry_in }, 'An instance has been silent since another one took its address.');
+    if (!hasRoom(count)) throw new TooEarly(count, 'An instance has been silent since another one took its address.');
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */

@@ -8,7 +8,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { shortfallIn } from '../../model/drains/refusal.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
-import { TooEarly } from './held-back.ts';
+import { maxEvidenceMs, TooEarly } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
 import { isOfOtherRun } from './run.ts';
 import { type Finished, hasCode, isTemporary, type RestartTarget } from './target.ts';
@@ -100,7 +100,7 @@ async function leaveUse(steps: Restart): Promise<void> {
     return target.drain();
   };
   for (let isFirst = true; ; isFirst = false) {
-    const state = await takeTurn(() => afterCallers(drain, steps), remaining(), steps);
+    const state = await takeTurn(() => afterEvidence(drain, steps), remaining(), steps);
     stopped?.throwIfAborted();
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
@@ -108,24 +108,28 @@ async function leaveUse(steps: Restart): Promise<void> {
     await sleep(facilities, noticeMs, stopped);
     const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);
     if (loss === null) return stopped?.throwIfAborted();
-    if (facilities.monotonicMs() >= endMs)
+    if (loss !== lacksEvidence && facilities.monotonicMs() >= endMs)
       throw new CommandError(`${target.label} ${loss}, so the command was not run`, exitCodes.timedOut);
     report(`${target.label} ${loss}, so it needs a new turn`);
   }
 }
 
-/** Gives callers their time to report on the previous restart, so that a script that restarts one by one needs no `--wait`. */
-async function afterCallers<Result>(attempt: () => Promise<Result>, steps: Restart): Promise<Result> {
-  try {
-    return await attempt();
-  } catch (error) {
-    if (!(error instanceof TooEarly)) throw error;
-    steps.report(`waiting: ${error.message}`);
-    await sleep(steps.facilities, (shortfallIn(error)?.retry_in ?? 0) * 1_000, steps.stopped);
-    steps.stopped?.throwIfAborted();
-    return attempt();
+/** Waits for the evidence that a guard still lacks, so that a script that restarts one by one needs no `--wait`. */
+async function afterEvidence<Result>(attempt: () => Promise<Result>, steps: Restart): Promise<Result> {
+  const endMs = steps.facilities.monotonicMs() + maxEvidenceMs;
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof TooEarly) || steps.facilities.monotonicMs() >= endMs) throw error;
+      if (isFirst) steps.report(`waiting: ${error.message}`);
+      await sleep(steps.facilities, (shortfallIn(error)?.retry_in ?? 1) * 1_000, steps.stopped);
+      steps.stopped?.throwIfAborted();
+    }
   }
 }
+
+const lacksEvidence = 'must wait for news of the other instances';
 
 /** Says why the command must not run after all, in words that follow the target's name. Returns `null` if it may run. */
 async function lossOfTurn(target: RestartTarget): Promise<string | null> {
@@ -142,6 +146,7 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
     if (!shortfallIn(error)) throw error;
     // Two runs that kept their turns while they wait would block each other.
     await target.takeBack();
+    if (error instanceof TooEarly) return lacksEvidence;
     return 'has lost its turn, because too few other instances are still up';
   }
 }

@@ -163,3 +163,49 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
     });
   });
 });
+
+describe('the restart of an instance that shares its address with its peers', () => {
+  const at = (second: number) => new Date(second * 1_000).toISOString();
+  const addPeer = (n: number, heartbeatAt = n) =>
+    registry.register(`b-${n}`, {
+      interfaces: { REST: 'http://balancer:80' },
+      registered_at: at(n),
+      last_heartbeat: at(heartbeatAt),
+      ttl: { heartbeat_interval: 300, unhealthy_after: 900, remove_after: 1_800 },
+    });
+
+  beforeEach(() => {
+    registry = new ScriptedRegistry();
+  });
+
+  it('counts an older peer from its next heartbeat on, without --wait', async () => {
+    addPeer(1, 4);
+    for (const n of [2, 3]) addPeer(n);
+    const run = registry.start({});
+    await pass(12_000);
+    expect([run.commands, run.end, run.lines.length]).toEqual([0, null, 1]);
+    registry.change('b-2', { last_heartbeat: at(20) });
+    await pass(11_000);
+    expect(run.commands).toBe(1);
+  });
+
+  it('fails without --wait if that heartbeat does not come', async () => {
+    addPeer(1, 4);
+    for (const n of [2, 3]) addPeer(n);
+    const run = registry.start({});
+    await pass(60_000);
+    expect([run.commands, registry.draining]).toEqual([0, []]);
+    expect(run.end).toHaveProperty('message', expect.stringContaining('another one took its address'));
+  });
+
+  it('takes a new turn without --wait if a peer is added just before its command', async () => {
+    for (const n of [1, 2, 3]) addPeer(n, 3);
+    const run = registry.start({});
+    await pass(3_000);
+    addPeer(4);
+    await pass(7_000);
+    registry.change('b-2', { last_heartbeat: at(20) });
+    await pass(11_000);
+    expect(run.commands).toBe(1);
+  });
+});
