@@ -1,4 +1,5 @@
 import type { Eventually } from '../../base/eventually.ts';
+import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { type AuditNote, folderDeletion } from '../../model/access/audit.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
@@ -6,9 +7,8 @@ import type { Call } from '../call.ts';
 import { asRegistryError } from '../error-table.ts';
 import { tokenOf } from './credentials.ts';
 
-/** Anybody can cause refusals, so only this many of them are logged in a period. The audit still counts the others. */
-const refusalsPerPeriod = 100;
-const periodMs = 60_000;
+/** Anybody can cause refusals, so only this many of them are logged. The audit still counts the others. */
+const refusalsPerMinute = 100;
 
 /** How the audit describes an operation. */
 export interface AuditRule<In = never, Out = unknown> {
@@ -36,8 +36,7 @@ type TrailOptions = Pick<ApiOptions, 'audit' | 'logger' | 'passTokenOn'>;
 /** Writes the admin operations of one port to the log and to the audit of the cluster. */
 export class AuditTrail {
   readonly #options: TrailOptions;
-  #periodEndsMs = 0;
-  #refusals = 0;
+  readonly #refusals = new LogLimit(refusalsPerMinute);
 
   constructor(options: TrailOptions) {
     this.#options = options;
@@ -59,16 +58,8 @@ export class AuditTrail {
       result: auditResultOf(error),
       error,
     };
-    if (note.result !== 'refused' || this.#mayLogRefusal()) logger.info({ ...note, requestId }, 'audit');
+    if (note.result !== 'refused' || this.#refusals.take()) logger.info({ ...note, requestId }, 'audit');
     await audit?.record(note, isRead);
-  }
-
-  #mayLogRefusal(): boolean {
-    if (performance.now() >= this.#periodEndsMs) {
-      this.#periodEndsMs = performance.now() + periodMs;
-      this.#refusals = 0;
-    }
-    return this.#refusals++ < refusalsPerPeriod;
   }
 }
 
