@@ -4,6 +4,7 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { isOfOtherBoot } from '../../registry/drains/hosted-drains.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
@@ -155,8 +156,11 @@ export async function findBootedNode(
 ): Promise<string | undefined> {
   const node = nodeNameOf(instance.registration);
   if (kind !== 'crash' || !event || node === undefined) return undefined;
-  const limitMs = Math.max(instance.registeredAtMs, event.atMs - noticeMs);
-  const isBoot = (each: RegistryEvent) => each.atMs > limitMs && bootedHostsOf(each).includes(node.toLowerCase());
+  const limitMs = event.atMs - noticeMs;
+  const isBoot = (each: RegistryEvent) =>
+    each.atMs > limitMs &&
+    bootedHostsOf(each).includes(node.toLowerCase()) &&
+    isOfOtherBoot(instance, each.instance.registration);
   const walk = { service: agentService, from: event.revision, limitMs, budget: { left: bootsBudget } };
   for await (const batch of reader.walk({ ...walk, direction: -1 })) if (batch.events.some(isBoot)) return node;
   return undefined;

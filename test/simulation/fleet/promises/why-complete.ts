@@ -35,6 +35,8 @@ export class WhyComplete {
   readonly #service: Service;
   /** What `why` has omitted at the previous look. */
   #omitted: readonly string[] = [];
+  /** What it has omitted at both previous looks. A third omission counts even if the state has changed during the look. */
+  #repeated: readonly string[] = [];
 
   constructor(fleet: Fleet, service: Service) {
     this.#fleet = fleet;
@@ -46,7 +48,7 @@ export class WhyComplete {
     const summary = plain(reports.why.summary);
     const has = (words: string | RegExp) =>
       typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary);
-    const before = reports.hasRaced ? [] : this.#omitted;
+    const before = reports.hasRaced ? this.#repeated : this.#omitted;
     const omitted: string[] = [];
     for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
       const isSaid = words.every(has);
@@ -54,6 +56,7 @@ export class WhyComplete {
       const message = `why omits for ${this.#service.label} what ${report} says: ${text}`;
       this.#fleet.story.expect('4-why-incomplete', isSaid || !before.includes(plain(text)), message);
     }
+    this.#repeated = omitted.filter((text) => this.#omitted.includes(text));
     this.#omitted = omitted;
   }
 
