@@ -96,6 +96,6 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/silent-groups.ts',
     search: 'lastHeartbeatMs <= Date.parse(recordedAt)',
     replacement: 'true',
-    caughtBy: [{ test: 'test/simulation/fleet/crash-loop-in-cut.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/serving.test.ts', named: 'outlived its beginning' }],
   },
 ];
