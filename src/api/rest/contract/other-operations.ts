@@ -196,7 +196,7 @@ export const inviteMember = {
     `\`chora-manifest member replace\`. ${adminOnly}`,
   body: { schema: 'InvitationRequest', required: true, example: { valid_seconds: 600 } },
   responses: { 201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('Invitation') } },
-  errors: ['not_found', 'service_unavailable'],
+  errors: ['invalid_parameter', 'not_found', 'service_unavailable'],
 } as const satisfies ApiEndpoint;
 
 export const listInvitations = {
