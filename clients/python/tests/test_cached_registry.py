@@ -276,6 +276,17 @@ class UpToDate(Base):
 
 
 class Interrupted(Base):
+    def test_a_first_read_that_fails_returns_what_another_thread_has_read_meanwhile(self) -> None:
+        def fail_after_another_read(_: Received) -> Behaviour:
+            self.registry.instead = None
+            self.ids()
+            return UNAVAILABLE
+
+        self.registry.instead = fail_after_another_read
+        with self.assertLogs("chora_manifest_client", "WARNING") as logs:
+            self.assertEqual(self.ids(), ["s-1"])
+        self.assertIn("returning instances from 0 s ago", logs.output[0])
+
     def test_the_watch_resumes_and_delivers_what_was_missed(self) -> None:
         self.watched_ids()
         self.break_watches()

@@ -312,12 +312,15 @@ class CachedRegistry:
                 return view.all() if name is None else view.get(name)  # another thread is requesting
             found = self._client._request_instances(name, view.query)
         except ManifestError as error:
-            if _is_outage(error):
-                view.note_outage(name)
-                self._outage = error
-                self._failed_at = self._monotonic()
-                self._pause_until = self._failed_at + _PAUSE_SECONDS
-            if not (has_known and _is_outage(error)):
+            if not _is_outage(error):
+                raise
+            view.note_outage(name)
+            self._outage = error
+            self._failed_at = self._monotonic()
+            self._pause_until = self._failed_at + _PAUSE_SECONDS
+            # Another thread may have loaded the instances while this request waited.
+            age_seconds = max(0.0, requested_at - view.confirmed_at(name))
+            if age_seconds >= self._keep.outage:
                 raise
             if requested_at - self._warned_at >= _WARNING_SECONDS:
                 self._warned_at = requested_at
