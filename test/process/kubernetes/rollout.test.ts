@@ -3,7 +3,7 @@
  * run as processes, with the variables and the rights of their pods. The tests write the status of pods and Jobs.
  */
 
-import { execFile, spawn } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -175,7 +175,10 @@ describe.skipIf(isKubernetesMissing())('a managed rollout with a real API server
     expect(await release.upgrade(debug)).toEqual({ isOk: false, evicted: [2], log });
     expect(kubernetes.kubectl(['-n', 'bad', 'get', 'jobs', '-o', 'name'])).toBe('job.batch/manifest-rollout\n');
     expect(await release.helm('rollback', 'manifest')).toMatchObject({ isOk: true, evicted: [2] });
-    expect(await release.upgrade(debug, '--atomic')).toMatchObject({ isOk: false, evicted: [2, 2] });
+    // The default wait of Helm 4 fails on the crashing pod if it looks before the controller has seen the old template.
+    const isHelm3 = String(execFileSync(helmPath ?? '', ['version', '--short'])).startsWith('v3');
+    const automatic = isHelm3 ? ['--atomic'] : ['--rollback-on-failure', '--wait=legacy'];
+    expect(await release.upgrade(debug, ...automatic)).toMatchObject({ isOk: false, evicted: [2, 2] });
     expect(await release.upgrade(debug)).toMatchObject({ isOk: false, evicted: [2] });
     // Helm 3 would keep a variable that the failed release has added, so the correction changes its value.
     const corrected = { env: { MANIFEST_LOG_LEVEL: 'warn' } };
