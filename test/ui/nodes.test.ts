@@ -1,8 +1,12 @@
 import { expect, it } from 'vitest';
 import { call } from '../harness/rest.ts';
 import { adminToken } from '../server/security/secured.ts';
+import { useVirtualTime } from '../virtual-time.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { startMemberWith, startWith } from './registry.ts';
+
+// No agent sends heartbeats, so in real time the nodes would turn silent while a slow browser still uses their pages.
+useVirtualTime();
 
 /** Sends what the agent of a node with the services `shop` and `web` would send. */
 async function report(url: string, name: string, status: string, headers: Record<string, string> = {}) {
