@@ -42,12 +42,12 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
     writeFileSync(join(directory, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
   try {
     for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3'])
-      write(name, `echo "${name} $*" >> "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
+      write(name, `echo "${name} $*" | tee -a "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
     write('id', 'echo 0');
     write('node', `echo ${node}`);
     const env = { PATH: `${directory}${delimiter}${process.env.PATH}`, CALLS: log, FAILING: failing };
-    const { status, stderr } = spawnSync(join(project, '.ci/run'), parameters, { env, encoding: 'utf8' });
-    return { status, stderr, calls: existsSync(log) ? readFileSync(log, 'utf8') : '' };
+    const { status, stdout, stderr } = spawnSync(join(project, '.ci/run'), parameters, { env, encoding: 'utf8' });
+    return { status, stdout, stderr, calls: existsSync(log) ? readFileSync(log, 'utf8') : '' };
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -108,6 +108,10 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'node@26',
     'node@24 -- node node_modules/vitest/vitest.mjs run --mode each-node',
   ])('fails if the step with "%s" fails', (failing) => expect(runGate([], { failing }).status).toBe(1));
+
+  test.each(['npm test', '--mode gate', '--mode background'])('ends with the output of "%s" if it fails', (failing) => {
+    expect(runGate([], { failing }).stdout.trim().split('\n').at(-1)).toContain(failing);
+  });
 
   test.each([
     [['unit'], 'The gate has no part "unit".'],
