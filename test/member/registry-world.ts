@@ -40,13 +40,22 @@ export class RegistryWorld implements ReplicatedLog {
   readonly isFarBehind = false;
   readonly stored = { isUsable: false, maxAgeMs: 0, refusal: 'This member has not caught up.' };
   readonly #calls: PendingCalls;
+  readonly #timers = new Set<{ readonly atMs: number; readonly callback: () => void }>();
   #turnScheduled = false;
 
   readonly scheduler = new Scheduler({ ...systemClock, monotonicMs: () => this.nowMs });
 
+  /** Only `pass` ends a delay, so that a busy machine makes no request time out. */
+  readonly #after = (delayMs: number, callback: () => void): (() => void) => {
+    if (delayMs <= 0) return systemClock.after(0, callback);
+    const timer = { atMs: this.nowMs + delayMs, callback };
+    this.#timers.add(timer);
+    return () => void this.#timers.delete(timer);
+  };
+
   constructor({ validateDependencies = false } = {}) {
     const nowMs = () => this.nowMs;
-    const clock = { ...systemClock, monotonicMs: nowMs };
+    const clock = { ...systemClock, monotonicMs: nowMs, after: this.#after };
     const random = { integer: () => 0, hex: (digits: number) => this.draws.shift() ?? '0'.repeat(digits) };
     const timeouts = { requestTimeoutMs: 5_000, leaderWaitMs: 1_500 };
     this.#calls = new PendingCalls(
@@ -137,6 +146,7 @@ export class RegistryWorld implements ReplicatedLog {
   /** Moves the clock, as a member's ticks do. */
   async pass(durationMs: number): Promise<void> {
     this.nowMs += durationMs;
+    for (const timer of this.#timers) if (timer.atMs <= this.nowMs && this.#timers.delete(timer)) timer.callback();
     this.#calls.tick();
     if (this.#calls.hasCallers) this.#wake();
     await new Promise((resolve) => setImmediate(resolve));

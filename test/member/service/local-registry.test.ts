@@ -588,7 +588,10 @@ describe('a read', () => {
       isSlow = false;
       slow.mockRestore();
     });
-    await expect(world.registry.overview({ timeoutMs: 50 })).rejects.toThrow('The query did not end within 50 ms.');
+    const failure = world.registry.overview({ timeoutMs: 50 }).catch((error) => error.message);
+    await vi.waitFor(() => expect(slow).toHaveBeenCalled(), patienceMs);
+    await world.pass(50);
+    expect(await failure).toContain('The query did not end within 50 ms.');
     isSlow = false;
     expect((await world.registry.overview()).value.problems).toEqual([]);
   });
@@ -625,8 +628,9 @@ describe('an answer that takes several turns', () => {
       setImmediate(write);
     };
     write();
-    const answer = await reading;
-    isOver = true;
+    const answer = await reading.finally(() => {
+      isOver = true;
+    });
     return { answer, shown };
   }
 
