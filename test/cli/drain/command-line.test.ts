@@ -1,7 +1,8 @@
 /** Runs `drain` against a real registry. restart.test.ts has the cases that need much time. */
 
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { ManifestClient } from '../../../src/client/index.ts';
@@ -38,11 +39,24 @@ async function register(name: string, metadata = parse(blocks('yaml')[0] ?? '').
     await client.register({ name, id, version: '1.0.0', interfaces: { CLI: id }, metadata, ttl });
 }
 
+/** `drain` connects to the port of a service, so that port must belong to the test. */
+async function listen(): Promise<Server> {
+  const server = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return server;
+}
+
+/** Sends a heartbeat for each node and its service, as their agents do. */
+async function beatForNodes(): Promise<void> {
+  for (const { name, id } of await client.list({ services: ['manifest-agent', 'pg'] }))
+    await client.heartbeat({ name, id });
+}
+
 /** Registers a node and its one service, as its agent does after the boot with this number. */
-async function boot(name: string, service: string, number: number): Promise<void> {
-  const node = { name, address: `10.0.0.${name.at(-1)}`, meta: {}, version: '0.3.0' };
+async function boot(name: string, server: Server, number: number): Promise<void> {
+  const node = { name, address: '127.0.0.1', meta: {}, version: '0.3.0' };
   const claim = { id: `boot${name.at(-1)}${number}`, previous: `boot${name.at(-1)}${number - 1}` };
-  for (const each of [null, { Name: service, Port: 80, Meta: { min_up: '1' } }]) {
+  for (const each of [null, { Name: 'pg', Port: (server.address() as AddressInfo).port, Meta: { min_up: '1' } }]) {
     const { status } = await call(registry.url, 'PUT', '/v1/agent/hosted', { node, claim, service: each, checks: [] });
     expect(status).toBe(200);
   }
@@ -159,9 +173,17 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
     expect([code, await draining(name), signals.eventNames()]).toEqual([143, drained, []]);
   });
 
-  it('drains and reboots a node as the manual shows', async () => {
+  it('drains and reboots a node as the manual shows', async ({ onTestFinished }) => {
     const [reboot = [], lasting = [], undo = []] = blocks('sh').join('').trim().split('\n').map(wordsOf);
-    for (const node of ['db-1', 'db-2']) await boot(node, 'pg', 1);
+    const [first, second] = [await listen(), await listen()];
+    // The heartbeats keep the nodes alive. After the reboot, they are also the proof for a service without checks.
+    const beating = setInterval(() => beatForNodes().catch(() => {}), 500);
+    onTestFinished(() => {
+      clearInterval(beating);
+      for (const server of [first, second]) server.close();
+    });
+    await boot('db-1', first, 1);
+    await boot('db-2', second, 1);
     expect((await drain(lasting)).out).toBe('node db-1 is draining, with 1 instance\n');
     expect((await drain(['--node', 'db-2'])).code).toBe(9);
     expect((await drain(undo)).out).toBe('node db-1 is in use, with 1 instance\n');
@@ -171,10 +193,7 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
     const onError = async (err: string) => {
       if (!err.endsWith('or stay up for 120 s\n')) return;
       beforeBoot = await draining('pg');
-      await boot('db-1', 'pg', 2);
-      // The agent's first heartbeat is the proof for a service without checks.
-      for (const { name, id } of await client.list({ metadata: { manifest_node: 'db-1' } }))
-        await client.heartbeat({ name, id });
+      await boot('db-1', first, 2);
     };
     expect(reboot.at(-1)).toBe('reboot');
     const { out } = await drain([...reboot.slice(0, -1), 'true'], { onError });
