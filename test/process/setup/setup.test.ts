@@ -285,8 +285,8 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     await succeeds(joiner, `${out.split('\n')[0]} --host ${network}32`);
     await succeeds(founder, at(33));
     await succeeds(joiner, at(34));
-    // A write needs both voters.
-    await succeeds(founder, `${/chora-manifest token create .*/.exec(err)}`);
+    // A write needs both voters. Without --config, the command would prefer another test's cluster at the default address.
+    await succeeds(founder, `${/chora-manifest token create .*/.exec(err)} --config ${config}`);
   });
 
   test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {
