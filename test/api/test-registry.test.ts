@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { programAt } from '../client/locks/lock-world.ts';
 import { stopRealTime } from '../virtual-time.ts';
 import { restConformance } from './rest/rest-conformance.ts';
 
@@ -53,7 +54,7 @@ test('a test registry accepts writes after its process was paused, as at a break
 
 test('a client registers an instance again after it expired in a test registry', async () => {
   await using registry = await startTestRegistry();
-  using client = new GrpcClient(registry.grpcAddress);
+  const { client, proxies } = await programAt(registry, 'gRPC');
   const ttl = { heartbeat_interval: 1, unhealthy_after: 10, remove_after: 20 };
   const registration = { name: 'billing', version: '1.0.0', interfaces: { CLI: 'billing' }, ttl };
   let onReregistered = () => {};
@@ -61,9 +62,11 @@ test('a client registers an instance again after it expired in a test registry',
     onReregistered = resolve;
   });
   await using kept = await client.keepRegistered(registration, { onReregistered });
+  // On a slow machine, heartbeats would arrive while the clock moves, and keep the instance alive.
+  for (const proxy of proxies) proxy.pause();
   await registry.advance(60_000);
+  for (const proxy of proxies) proxy.resume();
   await reregistered;
-  // On a slow machine it may expire a second time before the clock has arrived.
   const leases = async () => (await client.getInstances('billing')).map(({ lease_id }) => lease_id === kept.leaseId);
   await expect.poll(leases, { timeout: 30_000 }).toEqual([true]);
 });

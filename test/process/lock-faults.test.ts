@@ -40,11 +40,18 @@ test.for(Object.entries(faults))(
     using client = new ManifestClient(majority, { discover: false, timeoutMs: 1_000 });
     const lock = async () => (await client.locks({ name }))[0];
     const writers = new LockedWriters(name, '2s');
-    writers.start(cluster.processes.url(leader));
+    const leaderUrl = cluster.processes.url(leader);
+    const commands = new Map([[leaderUrl, writers.start(leaderUrl)]]);
     await writers.untilWritten(1);
-    const token = (await lock())?.holder?.fencing_token;
-    for (const url of majority) writers.start(url);
-    await waitFor(async () => (await lock())?.waiting === 2 || undefined, { timeoutMs: 60_000, what: 'two claims' });
+    for (const url of majority) commands.set(url, writers.start(url));
+    const contestedToken = async () => {
+      // On a busy machine, a command can miss the renewal of its short lease even before the fault, and then it ends.
+      for (const [url, { child }] of commands) if (child.exitCode !== null) commands.set(url, writers.start(url));
+      const { waiting, holder } = (await lock()) ?? {};
+      return waiting === 2 && holder?.fencing_token === writers.turns.at(-1) ? holder?.fencing_token : undefined;
+    };
+    const token = await waitFor(contestedToken, { timeoutMs: 60_000, what: 'a writing holder and two claims' });
+    const begun = inOrder(writers.turns).length;
 
     const endFault = await fault(leader);
     // The holder may have kept its lock through the election. The lock must change hands during the fault in any case.
@@ -55,7 +62,7 @@ test.for(Object.entries(faults))(
       return undefined;
     };
     await waitFor(hasMoved, { timeoutMs: 60_000, what: 'the lock to change hands' });
-    await writers.untilWritten(2);
+    await writers.untilWritten(begun + 1);
     await endFault();
     await cluster.processes.ready();
     expect(writers.turns).toEqual(inOrder(writers.turns));

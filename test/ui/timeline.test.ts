@@ -304,11 +304,16 @@ describeInBrowser('the timeline', () => {
       Object.defineProperty(prototype, 'format', { get() { formatted++; return get.call(this); } });
     `);
     const age = page.locator('.change-details time');
-    for (let i = 0; i < 4; i++) {
-      const before = await age.textContent();
-      await expect.poll(() => age.textContent(), patience).not.toBe(before);
-    }
-    expect(await page.evaluate('formatted')).toBe(0);
+    const formattedInFourTicks = async () => {
+      await page.evaluate('formatted = 0');
+      for (let i = 0; i < 4; i++) {
+        const before = await age.textContent();
+        await expect.poll(() => age.textContent(), patience).not.toBe(before);
+      }
+      return page.evaluate('formatted');
+    };
+    // The page reads the history again whenever its long poll ends, and on a slow machine that can fall between the ticks.
+    await expect.poll(formattedInFourTicks, patience).toBe(0);
   });
 
   it('leads to older changes from a page without any, which is only the part that was searched', async () => {

@@ -40,8 +40,8 @@ async function startHaproxy(configuration: string, { directory, members: [member
     'member:8500': `127.0.0.1:${member?.rest}`,
     'member:8502': `127.0.0.1:${member?.grpc}`,
     'port 8500': `port ${member?.rest}`,
-    // The shorter interval only saves time.
-    'defaults\n': 'defaults\n  default-server inter 300ms\n',
+    // The shorter interval only saves time. Without a timeout of its own, a check would also have to end within it.
+    'defaults\n': 'defaults\n  default-server inter 300ms\n  timeout check 30s\n',
   });
   writeFileSync(join(directory, 'haproxy.cfg'), local.replaceAll('/etc/haproxy', directory));
   start('haproxy', ['-db', '-q', '-f', 'haproxy.cfg'], directory);
@@ -58,13 +58,18 @@ function addressSeenThrough(url: string, { ca = '', token = '' } = {}): Promise<
   return waitFor(look, { timeoutMs: 30_000, what: 'a response through the proxy' });
 }
 
-async function grpcStatusAt(url: string, ca?: string): Promise<unknown> {
-  const session = connect(url, { ca });
-  onTestFinished(() => destroySession(session));
+function grpcStatusAt(url: string, ca?: string): Promise<string> {
   const headers = { ':method': 'POST', ':path': '/grpc.health.v1.Health/Check', 'content-type': 'application/grpc' };
-  const stream = session.request({ ...headers, te: 'trailers' });
-  stream.resume().end(Buffer.alloc(5));
-  return (await once(stream, 'trailers'))[0]['grpc-status'];
+  // While the proxy finds no member ready, it responds by itself, and without trailers.
+  const look = async () => {
+    const session = connect(url, { ca });
+    onTestFinished(() => destroySession(session));
+    const stream = session.request({ ...headers, te: 'trailers' });
+    stream.resume().end(Buffer.alloc(5));
+    const [trailers] = await Promise.race([once(stream, 'trailers'), once(stream, 'close')]);
+    return trailers?.['grpc-status'];
+  };
+  return waitFor(look, { timeoutMs: 30_000, what: 'a gRPC status through the proxy' });
 }
 
 /** Each paragraph of the diff names its place by its unchanged lines. */
