@@ -130,8 +130,8 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     lag: id === 'node-3' ? null : 2,
     version: '0.1.0',
     uptime_seconds: 3725,
-    // Without a leader, `status` asks the other members.
-    rest_address: leader === null ? 'http://127.0.0.1:1' : `http://${id}:8500`,
+    // Commands call the other members, so these addresses must refuse at once, and need no name server.
+    rest_address: leader === null ? 'http://127.0.0.1:1' : `http://127.0.0.1:${id.at(-1)}`,
     grpc_address: `${id}:8502`,
     figures: null,
   });

@@ -272,9 +272,9 @@ describe('status', () => {
       'feature level 5',
       '',
       'MEMBER  ROLE         TERM  COMMIT  APPLIED  LAG  UPTIME  VERSION  REST',
-      'node-1  leader       4     120     118      2    1h02m   0.1.0    http://node-1:8500',
-      'node-2  follower     4     120     118      2    1h02m   0.1.0    http://node-2:8500',
-      'node-3  unreachable  4     120     118      ?    ?       0.1.0    http://node-3:8500',
+      'node-1  leader       4     120     118      2    1h02m   0.1.0    http://127.0.0.1:1',
+      'node-2  follower     4     120     118      2    1h02m   0.1.0    http://127.0.0.1:2',
+      'node-3  unreachable  4     120     118      ?    ?       0.1.0    http://127.0.0.1:3',
       '',
       'Next step: Restart node-3, or restore the connection. If its data is lost, replace it: run "chora-manifest member replace node-3 --cluster-secret-file FILE".',
     ]);
