@@ -2,6 +2,7 @@ import { createServer, request } from 'node:http';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { freePorts } from '../harness/cluster.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { clientSecret, listen, startMemberFor, startProvider } from '../server/sign-in/provider.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf } from './registry.ts';
@@ -26,8 +27,11 @@ async function setUp() {
     outgoing.on('close', () => forwarded.destroy());
   });
   await listen(proxy, port);
-  for (const [i, instance] of instancesOf('billing', 2).entries())
-    await member.registry.register({ ...instance, metadata: { environment: ['production', 'staging'][i] } });
+  for (const [i, instance] of instancesOf('billing', 2).entries()) {
+    const body = { ...instance, metadata: { environment: ['production', 'staging'][i] } };
+    // A busy machine can pause the member, which then rejects the requests that were waiting.
+    await waitFor(() => member.registry.register(body), { timeoutMs: 60_000, what: 'the registration' });
+  }
   const isDraining = async () =>
     (await member.registry.getInstances('billing', {})).value.some((each) => each.draining);
   return { url, provider, isDraining };
