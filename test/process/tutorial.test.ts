@@ -21,9 +21,13 @@ const local = (text: string) =>
     .replaceAll(/\b8[56]\d\d\b/g, (port) => String(basePort + Number(port) - 8500))
     .replaceAll(/\b900(\d)\b/g, (_all, last) => String(basePort + 190 + Number(last)));
 
+/** `kill` returns before the process has ended, so the next call can still get a connection and then lose it. */
+const failuresAfterKill = /got no connection|lost the connection/g;
+
 /** The lines of an output, without what differs between runs: numbers, durations, roles, paths and the width of columns. */
 function linesOf(output: string): string[] {
   return output
+    .replaceAll(failuresAfterKill, 'FAILED')
     .replaceAll(/\S+\.log\b/g, 'LOG')
     .replaceAll(/\b(leader|follower)\b/g, 'ROLE')
     .replaceAll(/\b\d+m( ?\d+s)?\b/g, '0s')

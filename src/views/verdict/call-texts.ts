@@ -16,7 +16,7 @@ const maxPastCalls = 5;
 const outcomes: Readonly<Record<CallFailure, string>> = {
   connection: 'got no connection',
   certificate: 'failed at the TLS certificate',
-  reset: 'lost their connection',
+  reset: 'lost the connection',
   timeout: 'timed out',
   500: 'got 500',
   502: 'got 502',
