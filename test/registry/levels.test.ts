@@ -23,6 +23,7 @@ const contents: Readonly<Record<number, string>> = {
   11: 'update-token invite-nodes revoke-node-invitation enrol-node',
   12: 'expect',
   13: 'align-rosters .consul_name',
+  14: '',
 };
 
 test('every command and field has the feature level that introduced it (src/registry/levels.ts)', () => {
