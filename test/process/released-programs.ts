@@ -28,9 +28,12 @@ export const commitOfLevelEleven = '5fa78befd5fb6e4c980584f42b3120637f412b57';
 /** This is the release 0.5.0, whose feature level is 12. */
 export const commitOfLevelTwelve = '774d2de977f55a776e85c1b2115aca6c4907dd59';
 
+/** This is the release 0.6.0, whose feature level is 13. */
+export const commitOfLevelThirteen = '00dac9763577af139f512e751e48d5fb4979272e';
+
 /** The gate's upgrade starts from this release. */
-export const latestReleasedVersion = '0.5.0';
-export const latestReleasedLevel = 12;
+export const latestReleasedVersion = '0.6.0';
+export const latestReleasedLevel = 13;
 
 /** A feature level can change until its release, so its data is needed only when the project has that release's version. */
 export const newestArchive =

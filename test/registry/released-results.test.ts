@@ -15,7 +15,12 @@ import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { encodeCapture, RegistryCapture } from '../../src/registry/snapshot.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
-import { checkOut, commitOfLevelEleven, commitOfLevelTwelve } from '../process/released-programs.ts';
+import {
+  checkOut,
+  commitOfLevelEleven,
+  commitOfLevelThirteen,
+  commitOfLevelTwelve,
+} from '../process/released-programs.ts';
 import { RandomLog } from './random-commands.ts';
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
@@ -62,6 +67,7 @@ const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
 describe.each([
   ['0.4.0', 11, commitOfLevelEleven],
   ['0.5.0', 12, commitOfLevelTwelve],
+  ['0.6.0', 13, commitOfLevelThirteen],
 ])('compared with %s at the feature level %i', (_, releasedLevel, commit) => {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
   let released: { RegistryState: typeof RegistryState; encodeCapture: typeof encodeCapture };

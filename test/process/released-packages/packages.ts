@@ -10,6 +10,7 @@ import {
   commitOfLevelEleven,
   commitOfLevelNine,
   commitOfLevelTen,
+  commitOfLevelThirteen,
   commitOfLevelTwelve,
   firstCommitWithChecks,
   latestReleasedLevel,
@@ -27,13 +28,22 @@ export const builds = {
   'level 10': commitOfLevelTen,
   'level 11': commitOfLevelEleven,
   'level 12': commitOfLevelTwelve,
+  'level 13': commitOfLevelThirteen,
 } as const;
 
 /** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
-export const buildsWithLevels = ['level 6', 'level 8', 'level 9', 'level 10', 'level 11', 'level 12'] as const;
+export const buildsWithLevels = [
+  'level 6',
+  'level 8',
+  'level 9',
+  'level 10',
+  'level 11',
+  'level 12',
+  'level 13',
+] as const;
 
 /** These builds have the host agent and all syncs, and can save the backups of later feature levels. */
-export const recentBuilds = ['level 10', 'level 11', 'level 12'] as const;
+export const recentBuilds = ['level 10', 'level 11', 'level 12', 'level 13'] as const;
 
 export const latestRelease = builds[`level ${latestReleasedLevel}`];
 
