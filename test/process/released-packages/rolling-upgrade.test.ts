@@ -48,9 +48,11 @@ test.each([
   ['plain', 11],
   ['secure', 11],
   ['plain', 12],
+  ['secure', 12],
+  ['plain', 13],
 ] as const)('the same holds for a %s cluster of a release with the feature level %i', upgradeMemberByMember);
 
-async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11 | 12): Promise<void> {
+async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11 | 12 | 13): Promise<void> {
   const old = await buildPackage(builds[`level ${level}`]);
   const env = {
     ...patientRequests,
