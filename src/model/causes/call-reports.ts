@@ -19,6 +19,11 @@ export const callFailures = ['connection', 'certificate', 'reset', 'timeout', '5
 
 export type CallFailure = (typeof callFailures)[number];
 
+/** What a caller itself can lack to open a connection: file descriptors, local ports or memory. */
+export const callerShortages = ['descriptors', 'ports', 'memory'] as const;
+
+export type CallerShortage = (typeof callerShortages)[number];
+
 export interface CallingService {
   /** The service in whose name the caller reports. */
   readonly name: string;
@@ -40,6 +45,10 @@ export interface InstanceCalls {
   readonly failures: number;
   /** The kind of the latest failure. It is absent if no call has failed. */
   readonly failure?: CallFailure | undefined;
+  /** The attempts that failed for a shortage of the caller. They say nothing about the instance, so `calls` omits them. */
+  readonly unsent?: number | undefined;
+  /** What the latest of those attempts has lacked. */
+  readonly shortage?: CallerShortage | undefined;
 }
 
 /** A report has the called instances of each service at which a call has failed. */

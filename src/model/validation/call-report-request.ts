@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type CallReport, callFailures, maxReportedInstances } from '../causes/call-reports.ts';
+import { type CallReport, callerShortages, callFailures, maxReportedInstances } from '../causes/call-reports.ts';
 import { RegistryError } from '../errors.ts';
 import { count } from './common-schemas.ts';
 import { checkJson } from './json-values.ts';
@@ -18,6 +18,13 @@ const instanceCalls = z
         .enum(callFailures, `must be one of the texts ${callFailures.join(', ')}`)
         .optional()
         .describe('The kind of the latest failure. It is required if a call has failed.'),
+      unsent: count
+        .optional()
+        .describe('The number of further attempts that the caller could not send, because of its own shortage.'),
+      shortage: z
+        .enum(callerShortages, `must be one of the texts ${callerShortages.join(', ')}`)
+        .optional()
+        .describe('What the caller has lacked for the latest unsent attempt. It is required if there is one.'),
     },
     'must be an object with name, id, lease_id, calls and failures',
   )
@@ -25,6 +32,10 @@ const instanceCalls = z
   .refine(({ failures, failure }) => failures === 0 || failure !== undefined, {
     path: ['failure'],
     error: 'must name the kind of the latest failure',
+  })
+  .refine(({ unsent, shortage }) => !unsent || shortage !== undefined, {
+    path: ['shortage'],
+    error: 'must name what the caller has lacked for its unsent attempts',
   });
 
 const environment = environmentName.optional();

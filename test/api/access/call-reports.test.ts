@@ -56,9 +56,21 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     },
   );
 
+  test('a report can name a shortage of the caller', async () => {
+    const unsent = { name: 'billing', id: 'staging', lease_id: 1, calls: 0, failures: 0, unsent: 7, shortage: 'ports' };
+    await expect(send({ caller, instances: [unsent] })).resolves.toBeUndefined();
+  });
+
   test('a long or invalid report is refused', async () => {
     await expect(send({ caller, instances: Array(51).fill(failed()) })).rejects.toThrow('at most 50 instances');
-    for (const wrong of [{ calls: 1 }, { failures: -1 }, { failure: '<b>' }, { failure: undefined }])
+    for (const wrong of [
+      { calls: 1 },
+      { failures: -1 },
+      { failure: '<b>' },
+      { failure: undefined },
+      { unsent: 1 },
+      { unsent: 1, shortage: 'luck' },
+    ])
       await expect(send({ caller, instances: [{ ...failed(), ...wrong }] })).rejects.toMatchObject({
         code: 'validation_error',
       });
