@@ -34,6 +34,11 @@ export interface InvalidRoster {
 
 export type RosterLine = StoredRoster | InvalidRoster;
 
+/** Returns the line for a service whose rosters an error has lost, or for all services. Every release reads it as invalid. */
+export function lostLine(service: string | undefined): InvalidRoster {
+  return { service, error: 'The member that wrote the snapshot had lost this roster.' };
+}
+
 export function linesOf(roster: Roster): StoredRoster[] {
   const { service, environment, serving, servingSinceMs, last, surplus, failureSeries } = roster;
   const [vacancies, starters, notes] = [roster.vacancies.all(), roster.starters.all(), roster.notes.all()];

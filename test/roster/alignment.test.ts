@@ -1,5 +1,7 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { AlignRostersCommand } from '../../src/model/machine.ts';
+import { lostLine } from '../../src/roster/stored-rosters.ts';
+import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { captureOf, stateOf } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
 
@@ -10,7 +12,8 @@ const digestOf = ({ state }: Stage) => state.rostersAt(state.appliedIndex)?.dige
 const usualOf = ({ state }: Stage, service: string) => state.rosters.of(service)[0]?.usual;
 
 function forgetRosters(stage: Stage): void {
-  Object.assign(stage, { state: stateOf({ ...captureOf(stage.state), rosters: [] }) });
+  onTestFinished(tolerateGuardedErrors());
+  Object.assign(stage, { state: stateOf({ ...captureOf(stage.state), rosters: [lostLine(undefined)] }) });
 }
 
 function commandsOfSender(): AlignRostersCommand[] {
@@ -63,6 +66,19 @@ test.each<[string, (stage: Stage) => void, object]>([
   both(act);
   applyAll(commands);
   both(({ state }) => expect(state.rosters.of('web')).toMatchObject([roster]));
+});
+
+test('a retired service with a failed instance stays retired', () => {
+  both((stage) => {
+    stage.start('old');
+    stage.lapse('old');
+    stage.apply({ type: 'expect', name: 'old', environment: 'production', count: 0 });
+    stage.wait(1);
+  });
+  forgetRosters(receiver);
+  expect(usualOf(receiver, 'old')).toBe(1);
+  applyAll(commandsOfSender());
+  both(({ state }) => expect(state.rosters.of('old')).toEqual([]));
 });
 
 test('a roster that is too large for the log stays as it is, and the others are aligned', () => {

@@ -1,5 +1,6 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../src/base/slices.ts';
+import { RosterTable } from '../../src/roster/roster-table.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
@@ -44,6 +45,29 @@ test.each([
   expect(state.rosters.of('db')).toMatchObject([{ serving: 2, usual: 3 }]);
   expect(state.guard.take()).toMatchObject([{ part: 'roster', count: 1 }]);
 });
+
+test('a retired service with a failed instance has no roster after a snapshot either', () => {
+  stage.start('old');
+  stage.lapse('old');
+  stage.apply({ type: 'expect', name: 'old', environment: 'production', count: 0 });
+  expect(stage.state.rosters.of('old')).toEqual([]);
+  expect(stateOf(decodeCapture(bytesOf(captureOf(stage.state)))).rosters.of('old')).toEqual([]);
+});
+
+test.each(['changed', 'storing'])(
+  'a failed service is still down after a snapshot that an error in %s has hit',
+  (method) => {
+    onTestFinished(tolerateGuardedErrors());
+    stage.start('old');
+    const broken = vi.spyOn(RosterTable.prototype, method as 'changed').mockImplementation(() => {
+      throw new Error('broken');
+    });
+    stage.lapse('old');
+    const bytes = bytesOf(captureOf(stage.state));
+    broken.mockRestore();
+    expect(stateOf(decodeCapture(bytes)).rosters.of('old')).toMatchObject([{ serving: 0, usual: 1 }]);
+  },
+);
 
 test.each([0, 7])('the stored count %i gives way to that of the catalog, and the vacancies stay', (serving) => {
   expect(loadWith(ofWeb, (line) => ({ ...line, serving })).rosters.of('web')).toMatchObject([{ serving: 2, usual: 3 }]);
