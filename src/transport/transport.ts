@@ -115,6 +115,8 @@ export interface MemberReport {
   readonly fingerprint: number;
   /** The rosters at `appliedIndex`. Earlier releases omit them. */
   readonly rosters?: { readonly digest: number; readonly bytes: number } | null | undefined;
+  /** Whether a majority of the voters has the same rosters as the sender. Earlier releases omit it. */
+  readonly hasMajorityRosters?: boolean | undefined;
   readonly version: string;
   readonly uptimeSeconds: number;
   /** The advertised client addresses. An address is empty if the member does not serve that API. */

@@ -13,6 +13,7 @@ import { ReplacementDetector } from '../../src/member/status/replacement-detecto
 import { Journal } from '../../src/registry/journal/journal.ts';
 import { Tombstones } from '../../src/registry/memories.ts';
 import { RosterTable } from '../../src/roster/roster-table.ts';
+import { Rosters } from '../../src/roster/rosters.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 import { HandClock } from './hand-clock.ts';
@@ -165,6 +166,36 @@ test.each(['follower', 'leader'])(
     expect(await problemsOfEach()).toEqual(Array(3).fill(['web expired']));
   },
 );
+
+test.each(ids)('the rosters of the majority win against %s, which remembers more departures', async (odd) => {
+  await start();
+  const other = ids.find((id) => id !== odd) ?? '';
+  await register('web');
+  await run(cluster.member(other).registry.deregister({ name: 'web', id: 'x', reason: 'exit code 7' }));
+  await run(cluster.stop(odd));
+  await run(cluster.member(other).registry.expect({ name: 'web', count: 0 }));
+  await clock.pass(1_000);
+  const missed = vi.spyOn(Rosters.prototype, 'expect').mockReturnValue();
+  await start(odd);
+  await namesAt(odd);
+  missed.mockRestore();
+  expect(await problemsOfEach()).toContainEqual(['web expired']);
+  await clock.pass(10_000);
+  expect(await problemsOfEach()).toEqual([[], [], []]);
+});
+
+test('members with equal rosters write none into the log, even while one of them restarts', async () => {
+  const aligning = vi.spyOn(Rosters.prototype, 'aligning');
+  await start();
+  await register('web', { ...expiring, ttl: { ...expiring.ttl, remove_after: 600 } });
+  await clock.pass(4_000);
+  await run(cluster.member('a').registry.expect({ name: 'web', count: 0 }));
+  await takeSnapshots();
+  await run(cluster.stop('c'));
+  await start('c');
+  await clock.pass(10_000);
+  expect(aligning).not.toHaveBeenCalled();
+});
 
 test('after an upgrade, a member that has caught up through a snapshot without rosters gives the same verdict', async () => {
   cluster.settingsOf.set('c', { featureLevel: 11 });

@@ -211,6 +211,7 @@ const generators: Generators = {
     wallMs: random.integer(100_000) / 8,
     unsyncedEntries: random.integer(1_000),
     rosters: { digest: random.integer(2 ** 32), bytes: random.integer(2 ** 32) },
+    hasMajorityRosters: true,
     fingerprint: random.integer(2 ** 32),
     leadsSinceMs: random.integer(100_000) / 8,
     load: random.list(() => random.integer(100_000) / 8),

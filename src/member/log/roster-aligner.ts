@@ -13,17 +13,22 @@ const maxPauseMs = 600_000;
 
 const writeTimeoutMs = 1_000;
 
+/** Other rosters remember `less` or `more` departures than those of this member. The lower id wins a tie. */
+type Comparison = 'equal' | 'less' | 'more';
+
 /**
  * Makes the rosters of all members equal again. They can differ after an upgrade, and after one of them has begun again.
- * Each member reports a summary of its rosters. If they differ, the member that remembers the most departures writes its
- * rosters into the log, one part each second, and all members take them over at the same entry. That need not be the
- * leader, which may be the member that has lost an alarm.
+ * Each member reports a summary of its rosters. If they differ, a member writes its rosters into the log, one part each
+ * second, and all members take them over at the same entry. The rosters of a majority of the voters win. Without such a
+ * majority, those that remember the most departures win. The leader has no priority, because it may have lost an alarm.
  */
 export class RosterAligner {
   readonly #context: MemberContext;
   readonly #log: Pick<ReplicatedLog, 'write' | 'caughtUpAtMs'>;
-  /** When a member with other rosters last reported, for those that remember less than this member, and for the others. */
-  readonly #heardMs = { less: Number.NEGATIVE_INFINITY, more: Number.NEGATIVE_INFINITY };
+  /** How the rosters of each other member compared with those of this member, in its latest comparable report. */
+  readonly #comparisons = new Map<NodeId, { readonly result: Comparison; readonly atMs: number }>();
+  /** When another member last reported that a majority has its rosters. */
+  #majorityHeardMs = Number.NEGATIVE_INFINITY;
   #differsSinceMs = 0;
   #round: { part: number; readonly parts: number } | null = null;
   #pauseMs = minPauseMs;
@@ -34,22 +39,49 @@ export class RosterAligner {
     this.#log = log;
   }
 
-  heard(from: NodeId, { appliedIndex, rosters }: MemberReport): void {
+  heard(from: NodeId, { appliedIndex, rosters, hasMajorityRosters }: MemberReport): void {
     const { state, settings, nowMs } = this.#context;
+    if (hasMajorityRosters) this.#majorityHeardMs = nowMs();
     const own = state.rostersAt(appliedIndex);
-    if (!own || !rosters || own.digest === rosters.digest) return;
+    if (!own || !rosters) return;
     const remembersMore = own.bytes === rosters.bytes ? from < settings.nodeId : rosters.bytes > own.bytes;
-    if (!remembersMore && !this.#hasHeard('less')) this.#differsSinceMs = nowMs();
-    this.#heardMs[remembersMore ? 'more' : 'less'] = nowMs();
+    const difference = remembersMore ? 'more' : 'less';
+    if (!this.#differs) this.#differsSinceMs = nowMs();
+    this.#comparisons.set(from, { result: own.digest === rosters.digest ? 'equal' : difference, atMs: nowMs() });
   }
 
-  #hasHeard(kind: 'less' | 'more'): boolean {
-    return this.#context.nowMs() - this.#heardMs[kind] <= differenceMs;
+  /** Whether a majority of the voters has recently reported the same rosters as this member has. */
+  get hasMajority(): boolean {
+    const { standing, settings } = this.#context;
+    const agreeing = [settings.nodeId, ...this.#membersWith('equal')];
+    const { voters } = standing.membership;
+    return 2 * voters.filter((id) => agreeing.includes(id)).length > voters.length;
+  }
+
+  get #differs(): boolean {
+    return this.#membersWith('less').length + this.#membersWith('more').length > 0;
+  }
+
+  /** Whether the other members should take over the rosters of this member. */
+  get #wins(): boolean {
+    if (this.hasMajority) return true;
+    return !this.#isRecent(this.#majorityHeardMs) && this.#membersWith('more').length === 0;
+  }
+
+  #membersWith(wanted: Comparison): NodeId[] {
+    return [...this.#comparisons].flatMap(([id, { result, atMs }]) =>
+      result === wanted && this.#isRecent(atMs) ? id : [],
+    );
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#context.nowMs() - atMs <= differenceMs;
   }
 
   /** Call this once a second. */
   tick(): void {
     const { state, nowMs } = this.#context;
+    for (const [id, { atMs }] of this.#comparisons) if (!this.#isRecent(atMs)) this.#comparisons.delete(id);
     if (state.position.featureLevel < alignmentLevel || !isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
     if (!this.#round && nowMs() >= this.#nextRoundMs) this.#beginIfDue();
     const round = this.#round;
@@ -65,8 +97,8 @@ export class RosterAligner {
 
   #beginIfDue(): void {
     const { state, facilities, nowMs } = this.#context;
-    if (!this.#hasHeard('less')) this.#pauseMs = minPauseMs;
-    if (!this.#hasHeard('less') || this.#hasHeard('more') || nowMs() - this.#differsSinceMs < differenceMs) return;
+    if (!this.#differs) this.#pauseMs = minPauseMs;
+    if (!this.#differs || !this.#wins || nowMs() - this.#differsSinceMs < differenceMs) return;
     this.#round = { part: 0, parts: state.countRosterParts() };
     facilities.logger.info(
       { parts: this.#round.parts },
