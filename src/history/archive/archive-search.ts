@@ -47,17 +47,20 @@ export async function searchArchive(
     // Some rows may be obsolete, because short pages can have been merged since the index was read.
     while ((rows[nextRow]?.firstRevision ?? -1) >= position) nextRow++;
     // The latest events, and those that earlier builds have stored, are not in the index.
-    const row = (rows[nextRow]?.lastRevision ?? 0) >= position - 1 ? rows[nextRow++] : undefined;
+    let row = (rows[nextRow]?.lastRevision ?? 0) >= position - 1 ? rows[nextRow++] : undefined;
     if (row && !search.mayMatch(row)) {
       [position, searchedMs] = [row.firstRevision, row.firstMs];
       continue;
     }
     reads += row && search.names.length > 0 ? shareOfNamedRead : 1;
-    const part = await (row ? archive.pageOf(row, search.names, client) : archive.around(position - 1, client));
+    const ofRow = row && (await archive.pageOf(row, search.names, client));
+    if (!ofRow) row = undefined;
+    const part = ofRow ?? (await archive.around(position - 1, client));
     if (!part) {
-      // If the position is not the archive's start, this page is damaged or missing, and nothing older was searched.
-      if (position <= archive.startRevision + 1) searchedMs = archive.startMs;
-      position = 0;
+      const isAtStart = position <= archive.startRevision + 1;
+      if (isAtStart) searchedMs = archive.startMs;
+      // Otherwise a page is damaged or missing. This response ends there, and the next one continues before the gap.
+      position = isAtStart ? 0 : await archive.startOfGap(position - 1, client);
       break;
     }
     const found = part.filter((event) => event.revision < position && isWanted(event)).reverse();

@@ -11,6 +11,7 @@ import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
+const logger = pino({ level: 'silent' });
 let directory: string;
 let database: Level<string, Buffer>;
 let archive: EventArchive;
@@ -22,7 +23,7 @@ beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'manifest-history-'));
   database = new Level(directory, { valueEncoding: 'buffer' });
   await database.open();
-  archive = new EventArchive(() => database, pino({ level: 'silent' }));
+  archive = new EventArchive(() => database, logger);
   await archive.open();
   machine = new MachineDriver();
   machine.openTerm(1, false);
@@ -49,7 +50,7 @@ async function revisions(query: HistoryQuery): Promise<number[]> {
     const { page } = await history.search({ ...query, before });
     expect(page.begins_after).toBe(390);
     found.push(...page.changes.map(({ revision }) => revision));
-    expect(page.next === null || page.searched_back_to <= (page.changes.at(-1)?.first_at ?? '')).toBe(true);
+    expect(page.next === null || page.changes.every(({ first_at }) => page.searched_back_to <= first_at)).toBe(true);
     before = page.next;
   }
   return found;
@@ -69,13 +70,27 @@ test('changes that match only on disk are on the first page', async () => {
   expect(page).toMatchObject({ next: null, total: 5 });
 });
 
-test('a search that ends at a damaged page does not claim the time before it', async () => {
+test('a page that ends at a damaged page does not claim the time before it', async () => {
   await database.put('0000000000000151', Buffer.from('damaged'));
   const { page: readable } = await history.search({ before: 391, limit: 1_000 });
-  expect(readable.next).toBeNull();
   expect(readable.changes.at(-1)).toMatchObject({ revision: 251, at: readable.searched_back_to });
   const { page } = await history.search({ before: 251 });
-  expect(page).toMatchObject({ changes: [], next: null, searched_back_to: page.begins_at });
+  expect(page).toMatchObject({ changes: [], next: 151, searched_back_to: page.begins_at });
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ['is damaged', () => database.put('0000000000000151', Buffer.from('damaged'))],
+  ['is missing', () => database.del('0000000000000151')],
+  ['is missing with its row', () => Promise.all(['', '!'].map((sign) => database.del(`${sign}0000000000000151`)))],
+])('a search finds the changes before a page that %s, and the log names the gap once', async (_, harm) => {
+  const warned = vi.spyOn(logger, 'warn').mockClear();
+  await harm();
+  expect(await revisions({ limit: 1_000 })).toEqual([...downTo(251, 400, 1), ...downTo(51, 150, 1)]);
+  expect(await revisions({ limit: 7, services: ['web'] })).toEqual([...downTo(252, 400, 2), ...downTo(52, 150, 2)]);
+  expect(warned.mock.calls.filter(([, text]) => text?.includes('has a gap'))).toMatchObject([
+    [{ fromRevision: 151 }, expect.any(String)],
+  ]);
+  expect(archive.missingRevision).toBe(250);
 });
 
 const timeOf = (revision: number) => new Date(machine.wallMs - 10 * (400 - revision)).toISOString();
