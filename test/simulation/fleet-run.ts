@@ -9,6 +9,7 @@ import { parseDay } from './fleet/day.ts';
 import { live } from './fleet/live.ts';
 import { randomDay } from './fleet/random-day.ts';
 import { randomSecondDay } from './fleet/random-second-day.ts';
+import { randomThirdDay } from './fleet/random-third-day.ts';
 import { shorten } from './fleet/shorten.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
@@ -22,7 +23,7 @@ export class FleetRun {
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, { promises }: Scenario) {
     this.#world = world;
-    this.#days = [randomDay(random), randomSecondDay(random) ?? []].flat();
+    this.#days = [randomDay(random), randomSecondDay(random) ?? [], randomThirdDay(random) ?? []].flat();
     this.#promises = promises;
   }
 

@@ -2,14 +2,17 @@
 
 import { type AttemptListener, Balancer } from '../../../src/client/by-name/balancer.ts';
 import { BalancedCall } from '../../../src/client/by-name/call.ts';
+import type { Outcome } from '../../../src/client/by-name/outcomes.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
+import type { Service } from './day.ts';
 import { deliver } from './delivery.ts';
 import type { Fleet } from './fleet.ts';
 import { CallsSucceed } from './promises/calls-succeed.ts';
 import { Story } from './story.ts';
+import type { Witness } from './truth.ts';
 
 const attemptTimeoutMs = 300;
 
@@ -17,6 +20,8 @@ const usualMethods = ['GET', 'GET', 'GET', 'POST'];
 
 interface Options {
   readonly reporter?: AttemptListener | undefined;
+  /** The truth records the attempts of a caller that reports under this witness. */
+  readonly witness?: Witness;
   readonly judgesCalls?: boolean;
   /** One call with each of these methods begins at once. */
   readonly methods?: readonly string[] | undefined;
@@ -29,6 +34,8 @@ export class CallerByName {
   readonly #random: SimulatedRandom;
   readonly #balancer: Balancer;
   readonly #promise: CallsSucceed;
+  readonly #service: Service;
+  readonly #witness: Witness | undefined;
   readonly #host: string;
   readonly #methods: readonly string[];
   #records: readonly InstanceRecord[] = [];
@@ -37,7 +44,7 @@ export class CallerByName {
     fleet: Fleet,
     { service, machine }: Pick<Caller, 'service' | 'machine'>,
     view: ServiceView,
-    { reporter, judgesCalls = true, methods = usualMethods }: Options = {},
+    { reporter, witness, judgesCalls = true, methods = usualMethods }: Options = {},
   ) {
     const name = `${service.label} from ${machine.name}`;
     const random = fleet.random.fork(name);
@@ -52,6 +59,8 @@ export class CallerByName {
       host: machine.name,
       callsAtOnce: methods.length,
     });
+    this.#service = service;
+    this.#witness = witness;
     this.#host = machine.name;
     this.#methods = methods;
   }
@@ -71,17 +80,30 @@ export class CallerByName {
 
   async #send(method: string): Promise<void> {
     const { truth } = this.#fleet;
-    const call = new BalancedCall(this.#balancer, { method, resource: '/', hasIdempotencyKey: false, session: null });
+    const isBad = truth
+      .faultsOf(this.#host, this.#service)
+      .some(({ kind, share }) => kind === 'bad-url' && (share === undefined || this.#random.chance(share)));
+    const resource = isBad ? '/bad' : '/';
+    const call = new BalancedCall(this.#balancer, { method, resource, hasIdempotencyKey: false, session: null });
     const judged = this.#promise.begin(method);
     for (let goesOn = true; goesOn; ) {
       const address = call.url('/', '').slice('http://'.length);
-      const { outcome, isSilent, arrivesAt } = deliver(truth, this.#host, address, call.target.mark);
+      const request = { fromHost: this.#host, address, mark: call.target.mark, isBad };
+      const { outcome, isSilent, arrivesAt } = deliver(truth, request, this.#random);
       this.#promise.sent(judged, address);
       // An immediate response needs no event of the world, and still lets the other calls begin first.
       await (isSilent ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
       this.#promise.ended(judged, { address, arrivesAt, status: typeof outcome === 'number' ? outcome : undefined });
+      this.#record(address, outcome);
       goesOn = call.repeatsAfter(outcome);
     }
     this.#promise.judge(judged);
+  }
+
+  #record(address: string, outcome: Outcome): void {
+    const { truth } = this.#fleet;
+    const { place } = truth.at(address);
+    const failure = outcome === 200 ? undefined : String(outcome).replace('misdirected', 'connection');
+    if (this.#witness && place) truth.attempts.note({ witness: this.#witness, place, atMs: truth.nowMs, failure });
   }
 }

@@ -60,7 +60,7 @@ function addressesIn(response: Buffer | null, { port }: Service): Choice {
   return packet.answers?.flatMap((answer) => (answer.type === 'A' ? `${answer.data}:${port}` : []));
 }
 
-async function passingAt({ registry }: Member, { name, environment }: Service): Promise<Choice> {
+export async function passingAt({ registry }: Member, { name, environment }: Service): Promise<Choice> {
   const view = viewOf(forms.health, {
     datacenter,
     name,

@@ -40,6 +40,17 @@ export interface Service {
   readonly isWrapped: boolean;
   /** Whether its processes use `serve`, which marks their registrations. It is `serve=yes` in the text. */
   readonly usesServe: boolean;
+  /** Each of its servers runs this many processes that use `serve` on one port, and each of them registers. */
+  readonly workers: number;
+  /** Whether the parent of the workers outlasts a restart, as PM2 does. It is `primary=stays` in the text. */
+  readonly keepsPrimary: boolean;
+  /** Whether all its processes register the address of one load balancer. It is `balancer=yes` in the text. */
+  readonly isBalanced: boolean;
+  /**
+   * The label of a declared dependency that nobody calls by name, or `provider` for one that is not registered. While it
+   * fails, the processes of this service fail every call, and pass their probes.
+   */
+  readonly uses: string | undefined;
   /** The label of a service without which the probes of this service fail. */
   readonly needs: string | undefined;
   /** The label of a service that its processes call by name. While all those calls fail, they answer 502, and pass their probes. */
@@ -61,6 +72,8 @@ export interface DayEvent extends Line {
 
 export interface Day {
   readonly members: number;
+  /** The greatest feature level that the members support, which is `level=` in the text. */
+  readonly featureLevel: number | undefined;
   /** The members' option `mass-silence-grace`, which is `grace=` in the text. */
   readonly graceSeconds: number;
   /** The members write a snapshot after this many entries, which is `snapshots=` in the text. */
@@ -101,6 +114,7 @@ export function parseDay(text: string): Day {
   if (end?.verb !== 'end') throw new Error('The last line of a day must be its end, such as "90s end".');
   return {
     members: Number(fleet.members),
+    featureLevel: fleet.level ? Number(fleet.level) : undefined,
     graceSeconds: Number(fleet.grace ?? 0),
     snapshotEveryEntries: fleet.snapshots ? Number(fleet.snapshots) : undefined,
     hosts: hostNames(Number(fleet.hosts)),
@@ -125,7 +139,11 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     hasNewIds: options.ids === 'new',
     hasLeader: options.leader === 'yes',
     isWrapped: options.wrapped === 'yes',
-    usesServe: options.serve === 'yes',
+    usesServe: options.serve === 'yes' || options.workers !== undefined,
+    workers: Number(options.workers ?? 1),
+    keepsPrimary: options.primary === 'stays',
+    isBalanced: options.balancer === 'yes',
+    uses: options.uses,
     needs: options.needs,
     calls: options.calls,
     callEveryMs: Number(options.every ?? 1) * 1_000,

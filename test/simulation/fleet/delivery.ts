@@ -3,7 +3,8 @@
 import type { Outcome } from '../../../src/client/by-name/outcomes.ts';
 import type { Environment } from '../../../src/model/records.ts';
 import { servedAs } from '../../../src/model/served-as.ts';
-import { refusals, type Truth } from './truth.ts';
+import type { SimulatedRandom } from '../random.ts';
+import { type HiddenFault, refusals, type Truth } from './truth.ts';
 
 export interface Delivery {
   readonly outcome: Outcome;
@@ -13,20 +14,39 @@ export interface Delivery {
   readonly arrivesAt?: string;
 }
 
-/** @param mark the value of the request's header `Manifest-Service` */
-export function deliver(truth: Truth, fromHost: string, address: string, mark: string | undefined): Delivery {
+export interface Request {
+  readonly fromHost: string;
+  readonly address: string;
+  /** The value of the header `Manifest-Service`. */
+  readonly mark: string | undefined;
+  /** Whether every instance answers 500 to its URL. */
+  readonly isBad: boolean;
+}
+
+const outcomes = {
+  500: 500,
+  502: 502,
+  503: 503,
+  database: 500,
+  provider: 502,
+  reset: 'reset',
+} as const satisfies Partial<Record<HiddenFault['kind'], Outcome>>;
+
+export function deliver(truth: Truth, { fromHost, address, mark, isBad }: Request, random: SimulatedRandom): Delivery {
   const { place, leftMs } = truth.at(address);
-  if (truth.isWalled(fromHost) || !place || leftMs < Infinity || place.has('power'))
+  if (!place || truth.isWalled(fromHost, place.service) || leftMs < Infinity || place.has('power'))
     return { outcome: 'connection', isSilent: true };
   const { stranger, service } = place;
   if (stranger) return refuses(stranger, mark) ? { outcome: 'misdirected' } : { outcome: 200, arrivesAt: stranger };
-  const hidden = place.hiddenFault?.kind;
+  const { kind, share } = place.hiddenFault ?? {};
+  const hidden = share === undefined || random.chance(share) ? kind : undefined;
   const arrivesAt = service.label;
   if (place.has('hung') || hidden === 'hung-in-wrapper') return { outcome: 'timeout', isSilent: true, arrivesAt };
   if (place.has(...refusals) || hidden === 'wrong-port') return { outcome: 'connection' };
   if (service.usesServe && refuses(service.label, mark)) return { outcome: 'misdirected' };
-  if (hidden) return { outcome: hidden === 'reset' ? hidden : Number(hidden), arrivesAt };
-  return { outcome: place.answers ? 200 : 503, arrivesAt };
+  if (hidden) return { outcome: outcomes[hidden], arrivesAt };
+  if (!place.answers) return { outcome: 503, arrivesAt };
+  return { outcome: isBad ? 500 : 200, arrivesAt };
 }
 
 /** Returns whether `serve` refuses a request in the service with this label. */

@@ -5,6 +5,8 @@
  * `remove` is a scale-in, and `stop` is a clean stop that nobody wanted. With `pre=`, a new program is a pre-release.
  * With `answers=`, a new program passes its probes, and gives that status to every call.
  * `reuse` kills a process, and gives its address to the service that `by=` names, until the next process starts.
+ * `restart` keeps the version, and its `answers=` is a bad configuration. `kill-worker` leaves the server running.
+ * With `share=`, only that percentage of the calls fails. `to=` limits a fault of the callers on a host to one service.
  */
 
 import { checkPace } from './bounds.ts';
@@ -12,7 +14,7 @@ import type { DayEvent } from './day.ts';
 import { type Fleet, firstProgram } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import type { Operators } from './operators.ts';
-import { type Ending, isBad, type Program, type SpellKind } from './truth.ts';
+import { type CallerFault, type Ending, isBad, type Program, type SpellKind } from './truth.ts';
 import type { Unit } from './unit.ts';
 
 export function perform(fleet: Fleet, operators: Operators, event: DayEvent): void {
@@ -44,6 +46,10 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     const spell = place.begin(kind);
     world.after(lengthMs, () => place.close(spell));
   };
+  const share = options.share === undefined ? undefined : Number(options.share) / 100;
+  const period = { fromMs: world.nowMs, untilMs: world.nowMs + forMs };
+  const hinder = (kind: CallerFault['kind'], { name }: Machine) =>
+    fleet.truth.callerFaults.push({ ...period, kind, host: name, to: options.to, share });
   const habits = {
     waitMs: msOf('wait', isBad(release) ? 90_000 : 1_200_000),
     installMs: msOf('takes', 0),
@@ -57,14 +63,15 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     crash: (unit) => die(unit, 'crashed'),
     kill: (unit) => die(unit, 'killed'),
     'out-of-memory': (unit) => die(unit, 'memory'),
+    'kill-worker': (unit) => unit.killWorker(),
     hang: (unit) => unit.hang(forMs),
     reuse: (unit) => {
       die(unit, 'killed');
       unit.place.stranger = options.by;
     },
     'reset-calls': (unit) => unit.failCalls('reset', forMs),
-    'answer-500': (unit) => unit.failCalls('500', forMs),
-    'answer-503': (unit) => unit.failCalls('503', forMs),
+    'answer-500': (unit) => unit.failCalls('500', forMs, share),
+    'answer-503': (unit) => unit.failCalls('503', forMs, share),
     'wrong-port': (unit) => unit.failCalls('wrong-port', forMs),
     'crash-loop': (unit) => {
       unit.program = { ...unit.program, livesMs: release.livesMs };
@@ -75,6 +82,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     warn: (unit) => disturbProbes(unit, 'warning', forMs),
     // `deploy` restarts one host after another without asking the registry, and `roll-out` uses `drain -- COMMAND`.
     deploy: (unit, position) => world.after(position * msOf('every', 0), () => void unit.restart(release)),
+    restart: (unit) => void unit.restart({ ...release, version: unit.program.version }),
     stop: (unit) => {
       unit.stopUnwanted();
       later(() => unit.start());
@@ -102,8 +110,8 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
       });
     },
     cut: (machine) => machine.cut(forMs),
-    firewall: ({ name }) =>
-      fleet.truth.firewalls.push({ host: name, fromMs: world.nowMs, untilMs: world.nowMs + forMs }),
+    firewall: (machine) => hinder('firewall', machine),
+    'bad-url': (machine) => hinder('bad-url', machine),
     'lose-events': (machine) => machine.disturbEngine('lose-events', forMs),
     'break-events': (machine) => machine.disturbEngine('break-events', forMs),
     'kill-engine': (machine) => machine.disturbEngine('kill-engine', forMs),
@@ -114,6 +122,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
   if (ofUnit[verb]) units.forEach(ofUnit[verb]);
   else if (ofMachine[verb]) machines.forEach(ofMachine[verb]);
   else if (verb === 'roll-out') operators.rollOut(units, release, habits);
+  else if (verb === 'provider-fails') fleet.truth.providerOutages.push(period);
   else if (verb === 'kill-members') members.kill(Number(words[0]), forMs);
   else if (verb === 'slow-disk') members.slowOneDisk(forMs);
   else throw new Error(`There is no event "${verb}". test/simulation/fleet/events.ts has all events.`);

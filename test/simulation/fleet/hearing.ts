@@ -32,13 +32,16 @@ export class Hearing {
   failing(witnesses = this.#witnesses): Place[] {
     const heard = witnesses.filter((each) => this.#isHeard(each) && !this.maySeemCutOff(each));
     const isReported = (place: Place, dueMs: number) =>
-      place.hiddenFaults.some((each) => this.#hasLasted(each, dueMs)) && this.isSteady(place, dueMs);
+      place.hiddenFaults.some((each) => each.share === undefined && this.#hasLasted(each, dueMs)) &&
+      this.isSteady(place, dueMs);
     return this.places.filter((place) => heard.some((each) => isReported(place, this.#dueMsOf(each))));
   }
 
-  /** Returns the witnesses whose firewall the registry must know. */
+  /** Returns the witnesses whose firewall before all services the registry must know. */
   walled(): Witness[] {
-    const due = this.#fleet.truth.firewalls.filter((each) => this.#hasLasted(each, this.#dueMsOf()));
+    const due = this.#fleet.truth.callerFaults.filter(
+      (each) => each.kind === 'firewall' && !each.to && this.#hasLasted(each, this.#dueMsOf()),
+    );
     if (!this.places.some((place) => this.isSteady(place))) return [];
     return this.#witnesses.filter(
       (each) => !each.place && this.#isHeard(each) && due.some(({ host }) => host === each.host),
@@ -59,7 +62,7 @@ export class Hearing {
     const fromMs = truth.nowMs - endedMs - this.#delayMsOf(witness);
     const formerAddresses = [...truth.addresses.values()].filter((each) => each.host === place.host).slice(0, -1);
     const faults = [...hidden, ...formerAddresses, ...place.since(fromMs, [...deaths, 'moved'])];
-    return truth.isWalled(witness.host, fromMs) || faults.some(({ untilMs }) => untilMs > fromMs);
+    return [...truth.faultsOf(witness.host, place.service, fromMs), ...faults].some(({ untilMs }) => untilMs > fromMs);
   }
 
   /** A caller cannot tell its own firewall from several services to which no connection can be made. */

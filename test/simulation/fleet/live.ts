@@ -1,7 +1,7 @@
 import { electionMs } from './bounds.ts';
 import { CallerByName } from './caller-by-name.ts';
 import { callersOf } from './callers.ts';
-import { parseDay } from './day.ts';
+import { type Day, parseDay } from './day.ts';
 import { perform } from './events.ts';
 import { Fleet } from './fleet.ts';
 import { OnCall } from './on-call.ts';
@@ -11,7 +11,8 @@ import { DeadLeave } from './promises/dead-leave.ts';
 import { LivingStay } from './promises/living-stay.ts';
 import { judgeAgreement } from './promises/members-agree.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
-import { judgeRollout } from './promises/release-finishes.ts';
+import { judgeAgainstFormerGuard, judgeRollout } from './promises/release-finishes.ts';
+import { judgeWorkers } from './promises/workers-leave.ts';
 import type { Story } from './story.ts';
 import { startWitness } from './witness.ts';
 
@@ -25,7 +26,13 @@ const eventDelayMs = 300;
 
 /** Runs the day with this text, and judges the promises with these numbers. */
 export async function live(text: string, promises = keptPromises, withAlerts = promises.includes(4)): Promise<Story> {
-  const fleet = new Fleet(parseDay(text));
+  const story = await liveOnce(parseDay(text), promises, withAlerts);
+  await judgeAgainstFormerGuard(story, parseDay(text), (day) => liveOnce(day, promises, false));
+  return story;
+}
+
+async function liveOnce(given: Day, promises: readonly number[], withAlerts: boolean): Promise<Story> {
+  const fleet = new Fleet(given);
   const { world, day, story } = fleet;
   const operators = new Operators(fleet);
   const onCall = new OnCall(fleet, promises);
@@ -34,7 +41,11 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
     if (day.witnesses.includes(machine.name)) startWitness(fleet, machine, promises.includes(6));
   if (promises.includes(3)) {
     const minimum = new MinimumKept(fleet);
-    operators.onStop = (stop) => minimum.judge(stop);
+    operators.onStop = (stop) => {
+      minimum.judge(stop);
+      void judgeWorkers(fleet, stop);
+    };
+    operators.onDrain = (place, asked) => minimum.judgeDrain(place, asked);
   }
   if (promises.includes(4)) judgeAgreement(fleet);
   operators.onRollout = (rollout) => {
@@ -50,7 +61,9 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
 }
 
 function startCallers(fleet: Fleet, promises: readonly number[]): void {
-  for (const caller of fleet.day.services.flatMap((service) => callersOf(fleet, service))) {
+  // The address of a load balancer does not show which instance a caller has chosen.
+  const direct = fleet.day.services.filter(({ isBalanced }) => !isBalanced);
+  for (const caller of direct.flatMap((service) => callersOf(fleet, service))) {
     const [dead, living] = [new DeadLeave(fleet, caller), new LivingStay(fleet, caller)];
     let byName: CallerByName | undefined;
     fleet.every(askEveryMs, async () => {

@@ -37,7 +37,10 @@ export class Members {
     this.#operated = new Hosts(world, random, calmScenario(day));
     this.ids = ['a', 'b', 'c'].slice(0, day.members);
     this.hosts = this.ids.map((id) => this.#operated.add(id));
-    for (const host of this.hosts) host.probes = this.#probesOf(host);
+    for (const host of this.hosts) {
+      host.probes = this.#probesOf(host);
+      host.featureLevel = day.featureLevel;
+    }
     this.#startAll();
   }
 

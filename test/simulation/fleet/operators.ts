@@ -8,6 +8,7 @@ import { type Endpoint, endpointText } from '../../../src/model/endpoints.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
+import { balancerIp } from './registrations.ts';
 import type { Place, Program, Spell } from './truth.ts';
 import type { Unit } from './unit.ts';
 
@@ -74,6 +75,8 @@ type Subject = Unit['key'] | { readonly node: string };
 /** The people who drain and restart, with the production code of the command `drain`. */
 export class Operators {
   onStop: (stop: Stop) => void = () => {};
+  /** The registry has granted a plain drain that began with this spell. */
+  onDrain: (place: Place, asked: Spell) => void = () => {};
   onRollout: (rollout: Rollout) => void = () => {};
   readonly #runs: Run[] = [];
   readonly #fleet: Fleet;
@@ -85,10 +88,12 @@ export class Operators {
   }
 
   /** Runs `drain NAME ID`, and later `drain --undo`. */
-  async drain({ place, key }: Unit, forMs: number): Promise<void> {
+  async drain(unit: Unit, forMs: number): Promise<void> {
+    const { place, key } = unit;
     const asked = place.begin('drain');
     try {
       await drainInstance(this.#client, { ...key, draining: true });
+      this.onDrain(place, asked);
       if (place.answers && place.since(asked.fromMs, ['starting']).length === 0) place.begin('drained');
     } catch (error) {
       expectRefusal(error);
@@ -97,7 +102,9 @@ export class Operators {
     }
     await this.#fleet.sleep(forMs);
     place.end('drained');
-    if (await this.#client.setMaintenance({ ...key, draining: false }).catch(expectRefusal)) place.close(asked);
+    // The drained worker may be gone, while its server still runs.
+    const listed = place.service.workers > 1 ? unit.key : key;
+    if (await this.#client.setMaintenance({ ...listed, draining: false }).catch(expectRefusal)) place.close(asked);
     place.end('drained');
   }
 
@@ -214,7 +221,8 @@ export class Operators {
       stayUpMs,
       wallMs: process.clock.wallMs,
       refuses: async (endpoint: Endpoint) => placeAt(endpoint)?.has(...closed) === true,
-      answers: async (endpoint: Endpoint) => placeAt(endpoint)?.has(...closed, 'hung', 'power') === false,
+      answers: async (endpoint: Endpoint) =>
+        endpoint.host === balancerIp || placeAt(endpoint)?.has(...closed, 'hung', 'power') === false,
       undoLine: () => 'drain --undo',
     };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);

@@ -9,10 +9,17 @@ import { checkPace, ttl } from './bounds.ts';
 import type { Day, Service } from './day.ts';
 import type { Place, Program } from './truth.ts';
 
-const dependencyOf = ({ needs }: Service): string | undefined => needs?.split('.')[0];
+/** The load balancer accepts every connection, whatever its instances do. */
+export const balancerIp = '10.0.1.1';
+
+/** Returns the label of the dependency that a service declares. */
+export const declaredBy = ({ needs, uses }: Service): string | undefined =>
+  needs ?? (uses === 'provider' ? undefined : uses);
+
+const dependencyOf = (service: Service): string | undefined => declaredBy(service)?.split('.')[0];
 
 export function serviceFileOf(service: Service, { version, firstStatus }: Program): HostConfig['services'][number] {
-  const { label, name, port, environment, minUp } = service;
+  const { label, name, port, environment, minUp, isBalanced } = service;
   const dependencies = dependencyOf(service);
   const Meta = {
     version,
@@ -29,12 +36,14 @@ export function serviceFileOf(service: Service, { version, firstStatus }: Progra
       ...(firstStatus && { Status: firstStatus }),
     },
   ];
-  return { file: `${label}.json`, line: 1, id: label, name, body: { Name: name, ID: label, Port: port, Meta, Checks } };
+  const body = { Name: name, ID: label, ...(isBalanced && { Address: balancerIp }), Port: port, Meta, Checks };
+  return { file: `${label}.json`, line: 1, id: label, name, body };
 }
 
 /** Compose knows a dependency only if it is a container on the same host. Any other dependency needs a label. */
 export function labelsOf({ service, host }: Place, { services }: Day): Labels {
-  const { label, name, environment, minUp, needs } = service;
+  const { label, name, environment, minUp } = service;
+  const needs = declaredBy(service);
   const needed = services.find((each) => each.label === needs);
   const isBeside = needed?.health === 'container' && needed.hosts.includes(host);
   return {
@@ -49,21 +58,29 @@ export function labelsOf({ service, host }: Place, { services }: Day): Labels {
   };
 }
 
-export function registrationOf(service: Service, id: string, ip: string, { version }: Program): RegistrationBody {
-  const { name, port, health, environment, minUp, hasLeader, usesServe } = service;
+/** @param primary names the parent of a worker */
+export function registrationOf(
+  service: Service,
+  id: string,
+  ip: string,
+  { version }: Program,
+  primary: string,
+): RegistrationBody {
+  const { name, port, health, environment, minUp, hasLeader, usesServe, isBalanced } = service;
   const dependency = dependencyOf(service);
-  const url = `http://${ip}:${port}`;
-  const probe = { type: 'http', target: url, ...checkPace } as const;
+  const address = `${isBalanced ? balancerIp : ip}:${port}`;
+  const probe = { type: 'http', target: `http://${ip}:${port}`, ...checkPace } as const;
   return {
     name,
     id,
     version,
-    interfaces: { REST: url, gRPC: `${ip}:${port}` },
+    interfaces: { REST: `http://${address}`, gRPC: address },
     metadata: {
       ...(environment && { environment }),
       ...(minUp > 0 && { min_up: minUp }),
       ...(dependency && { dependencies: [dependency] }),
       ...(usesServe && { [servedAsKey]: servedAs(name, environment) }),
+      ...(service.workers > 1 && { manifest_server: primary }),
     },
     // Nobody registers a probed instance again, so its registration must outlast its failures.
     ttl: health === 'probes' ? { ...ttl, remove_after: 3_600 } : ttl,
@@ -73,10 +90,11 @@ export function registrationOf(service: Service, id: string, ip: string, { versi
   };
 }
 
-/** Returns the id under which the next process of a place appears in the registry. */
-export function nextIdOf({ service, host, ids }: Place): string {
+/** Returns the id under which the next process of a place, or this worker of it, appears in the registry. */
+export function nextIdOf({ service, host, ids }: Place, worker = 1): string {
   const { label, name, isHosted, hasNewIds } = service;
-  if (!isHosted) return `${label.replace('.', '-')}-${host}${hasNewIds ? `-${ids.length + 1}` : ''}`;
+  const fixed = worker > 1 ? `-w${worker}` : '';
+  if (!isHosted) return `${label.replace('.', '-')}-${host}${hasNewIds ? `-${ids.length + 1}` : fixed}`;
   const node = { name: host, address: '10.0.0.1', meta: {}, version: '1.0.0' };
   return toHostedRegistration({ node, service: { ID: label, Name: name }, checks: [] }).body.id;
 }

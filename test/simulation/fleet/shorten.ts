@@ -14,7 +14,7 @@ export async function shorten(day: string, check: string, promises?: readonly nu
   await tryWith(lines);
   for (const line of lines.slice(1, -1).reverse()) {
     const isNeeded = lines.some((each) =>
-      ['needs', 'calls'].some((key) => each.includes(`${key}=${line.split(' ')[1]}`)),
+      ['needs', 'calls', 'uses'].some((key) => each.includes(`${key}=${line.split(' ')[1]}`)),
     );
     if (!isNeeded) await tryWith(lines.filter((each) => each !== line));
   }

@@ -12,6 +12,8 @@ export class Story {
   readonly breaches: Breach[] = [];
   /** How often each check has applied. A check that never applies shows nothing. */
   readonly counts: Record<string, number> = {};
+  /** Whether each good rollout has succeeded in its time, by the time of its beginning. */
+  readonly rollouts = new Map<number, boolean>();
   readonly #clock: { readonly nowMs: number };
   readonly #entries: { readonly atMs: number; readonly text: string }[] = [];
 

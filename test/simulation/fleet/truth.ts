@@ -1,5 +1,6 @@
 /** What really happens in the fleet. The truth learns nothing from the registry, and imports nothing from the product. */
 
+import { Attempts } from './attempts.ts';
 import type { Service } from './day.ts';
 
 /** While one of these lasts, no process answers at a place. A release that can never become ready is `broken`. */
@@ -50,15 +51,32 @@ export interface Spell extends Period {
 }
 
 /**
- * A period in which all calls to a process fail, while its heartbeats and probes go on:
+ * A period in which calls to a process fail, while its heartbeats and probes go on:
  * - `hung-in-wrapper`: the process hangs, and its wrapper does not.
  * - `500` and `503`: the process gives this status to everything but its probes.
  * - `502`: the process passes on that no instance of the service that it calls works.
+ * - `database` and `provider`: the process answers 500 or 502, because the dependency that it `uses` fails.
  * - `reset`: the process reads each call, and then closes the connection.
  * - `wrong-port`: the process does not listen on the port that it has registered.
  */
 export interface HiddenFault extends Period {
-  readonly kind: 'hung-in-wrapper' | '500' | '502' | '503' | 'reset' | 'wrong-port';
+  readonly kind: 'hung-in-wrapper' | '500' | '502' | '503' | 'database' | 'provider' | 'reset' | 'wrong-port';
+  /** The part of the calls that fails, if the others work. */
+  readonly share?: number | undefined;
+}
+
+/**
+ * A period in which the callers on a host fail by their own fault. They still reach the members.
+ * - `firewall`: they reach no instance.
+ * - `bad-url`: they ask for something to which every instance answers 500.
+ */
+export interface CallerFault extends Period {
+  readonly kind: 'firewall' | 'bad-url';
+  readonly host: string;
+  /** The label of the only service whose calls fail. */
+  readonly to: string | undefined;
+  /** The part of the calls that fails, if the others work. */
+  readonly share: number | undefined;
 }
 
 /** A program that calls by name, and reports its failures. */
@@ -127,7 +145,7 @@ export class Place {
   }
 
   get works(): boolean {
-    return this.answers && !this.hiddenFault;
+    return this.answers && (!this.hiddenFault || this.hiddenFault.share !== undefined);
   }
 
   has(...kinds: readonly SpellKind[]): boolean {
@@ -182,8 +200,10 @@ export class Truth {
   readonly outages: Period[] = [];
   /** The periods that the grace of a mass silence may cover. */
   readonly graces: Period[] = [];
-  /** The periods in which the callers on a host reach the members, but no instance. */
-  readonly firewalls: (Period & { readonly host: string })[] = [];
+  readonly callerFaults: CallerFault[] = [];
+  /** The periods in which the provider fails. The registry does not know that it exists. */
+  readonly providerOutages: Period[] = [];
+  readonly attempts = new Attempts();
   /** Each IP address that a host has had. */
   readonly addresses = new Map<string, Period & { readonly host: string }>();
   readonly #clock: { readonly nowMs: number };
@@ -196,9 +216,21 @@ export class Truth {
     return this.#clock.nowMs;
   }
 
-  /** Returns whether a firewall has stopped the callers on a host at this time or later. */
-  isWalled(host: string, fromMs = this.nowMs): boolean {
-    return this.firewalls.some((each) => each.host === host && each.untilMs > fromMs);
+  /** Returns the faults that the callers on a host have had with a service at this time or later. */
+  faultsOf(host: string, { label }: Service, fromMs = this.nowMs): CallerFault[] {
+    return this.callerFaults.filter(
+      (each) => each.host === host && (each.to ?? label) === label && each.untilMs > fromMs,
+    );
+  }
+
+  isWalled(host: string, service: Service): boolean {
+    return this.faultsOf(host, service).some(({ kind }) => kind === 'firewall');
+  }
+
+  /** Returns whether the dependency that a service `uses` fails. */
+  failsBehind({ uses }: Service): boolean {
+    if (uses === 'provider') return this.providerOutages.some(({ untilMs }) => untilMs > this.nowMs);
+    return uses !== undefined && !this.placesOf(uses).some(({ answers }) => answers);
   }
 
   placesOf(label: string | undefined): Place[] {

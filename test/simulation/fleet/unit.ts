@@ -1,23 +1,23 @@
 import { sleep } from '../../../src/client/calls/facilities.ts';
-import type { KeptRegistration } from '../../../src/client/registration/kept-registration.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
-import type { ClientProcess, Machine } from './machine.ts';
+import type { Machine } from './machine.ts';
 import { nextIdOf, registrationOf } from './registrations.ts';
 import type { Ending, HiddenFault, Place, Program } from './truth.ts';
 import { startCalls } from './witness.ts';
+import { end, FurtherWorkers, farewellMs, type Worker } from './workers.ts';
 
 /** The supervisor waits this long before it starts a program again that has crashed by itself. */
 const restartPauseMs = 4_000;
 
-/** A process that ends has this long to deregister. */
-const farewellMs = 500;
+/** A process notices within this time that the dependency that it uses fails, or works again. */
+const useEveryMs = 500;
 
 const phases = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung', 'stopped', 'power'] as const;
 
-interface Life extends ClientProcess {
+interface Life extends Worker {
   readonly id: string;
-  kept?: KeptRegistration;
+  readonly further: FurtherWorkers;
 }
 
 /** Runs the processes of one place, as a unit of systemd does, and tells the truth what they do. */
@@ -63,19 +63,26 @@ export class Unit {
     const { startMs, livesMs, isWrapped, answers } = this.program;
     const registersWhenReady = this.place.service.health === 'heartbeats' && !isWrapped;
     const id = this.place.service.health === 'pods' ? this.#fleet.kubernetes.run(this.place) : nextIdOf(this.place);
-    const life: Life = { ...this.machine.spawn(), id };
+    const spawn = () => this.machine.spawn();
+    const life: Life = { ...spawn(), id, further: new FurtherWorkers(this.place.service.workers - 1, spawn) };
     const after = (delayMs: number, work: () => void) =>
       life.process.clock.after(delayMs, () => this.#life === life && work());
+    const use = () => {
+      const { service } = this.place;
+      this.passOn(service.uses === 'provider' ? 'provider' : 'database', this.#fleet.truth.failsBehind(service));
+      after(useEveryMs, use);
+    };
     this.#life = life;
     this.place.stranger = undefined;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
     this.#endUnwantedStop();
     if (this.isContainer) this.machine.engine.up(this.place, this.program);
-    if (!registersWhenReady) void this.#register(life);
+    if (!registersWhenReady) this.#registerAll(life);
     after(startMs, () => {
       this.place.end('starting');
       if (answers) this.failCalls(answers, Infinity);
-      if (registersWhenReady) void this.#register(life);
+      if (this.place.service.uses) use();
+      if (registersWhenReady) this.#registerAll(life);
       if (this.place.service.calls) startCalls(this.#fleet, this, life);
       after(livesMs + 100, () => {
         this.die('crashed');
@@ -84,7 +91,6 @@ export class Unit {
     });
   }
 
-  /** A process that has `crashed` or was `stopped` deregisters, unless it hangs. In the other cases, it just vanishes. */
   die(how: Ending): void {
     if (how === 'stopped') this.#fleet.kubernetes.delete(this.place);
     if (how === 'power') this.place.stranger = undefined;
@@ -93,18 +99,19 @@ export class Unit {
     this.#life = null;
     const { hiddenFault } = this.place;
     if (hiddenFault) hiddenFault.untilMs = this.#fleet.truth.nowMs;
-    const { process, client, kept } = life;
+    const { process, client, further } = life;
     const isSupervised = this.isContainer || this.place.service.health === 'pods';
     this.#enter(process.isPaused && !isSupervised ? 'killed' : how);
     this.machine.engine.end(this.place, how);
     this.place.end('drained', 'warning');
-    if (!this.place.has('crashed', 'stopped')) {
-      process.kill();
-      return;
-    }
-    void kept?.stop({ reason: how === 'crashed' ? 'exit code 1' : undefined });
-    if (how === 'stopped' && this.place.service.health === 'probes') client.deregister(this.key).catch(expectRefusal);
-    process.clock.after(farewellMs, () => process.kill());
+    if (this.place.has('stopped') && this.place.service.health === 'probes')
+      client.deregister(this.key).catch(expectRefusal);
+    end(life, how);
+    further.end(how);
+  }
+
+  killWorker(): void {
+    this.#life?.further.replaceLast();
   }
 
   /** Stops the process cleanly, as a mistyped command or the shutdown of its host does. */
@@ -115,10 +122,17 @@ export class Unit {
   }
 
   /** The fault ends with its process at the latest. */
-  failCalls(kind: HiddenFault['kind'], forMs: number): void {
+  failCalls(kind: HiddenFault['kind'], forMs: number, share?: number): void {
     const { nowMs } = this.#fleet.truth;
     if (this.runs && !this.place.hiddenFault)
-      this.place.hiddenFaults.push({ kind, fromMs: nowMs, untilMs: nowMs + forMs });
+      this.place.hiddenFaults.push({ kind, fromMs: nowMs, untilMs: nowMs + forMs, share });
+  }
+
+  /** Fails all calls for as long as something that the process needs fails. */
+  passOn(kind: HiddenFault['kind'], isFailing: boolean): void {
+    const { hiddenFault } = this.place;
+    if (isFailing) this.failCalls(kind, Infinity);
+    else if (hiddenFault?.kind === kind) hiddenFault.untilMs = this.#fleet.truth.nowMs;
   }
 
   hang(forMs: number): void {
@@ -132,9 +146,11 @@ export class Unit {
     if (!life || life.process.isPaused) return;
     const spell = this.place.begin('hung');
     life.process.pause();
+    life.further.pause();
     this.#fleet.world.after(forMs, () => {
       this.place.close(spell);
       life.process.resume();
+      life.further.resume();
     });
   }
 
@@ -165,16 +181,23 @@ export class Unit {
     this.place.end(...phases.filter((each) => each !== phase));
   }
 
-  async #register(life: Life): Promise<void> {
+  #registerAll(life: Life): void {
+    const { service, host, ids } = this.place;
+    const primary = `${host}-${service.keepsPrimary ? 0 : ids.length}`;
+    void this.#register(life, life.id, primary);
+    life.further.register((worker, number) => void this.#register(worker, nextIdOf(this.place, number), primary));
+  }
+
+  async #register(worker: Worker, id: string, primary: string): Promise<void> {
     const { service, ids } = this.place;
-    const { client, id } = life;
+    const { client } = worker;
     ids.push(id);
     if (service.isHosted || service.health === 'pods') return;
-    const body = registrationOf(service, id, this.machine.address, this.program);
+    const body = registrationOf(service, id, this.machine.address, this.program, primary);
     if (service.health === 'probes') {
       while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.facilities, 1_000);
       return;
     }
-    life.kept = await client.keepRegistered(body, { keepTrying: true, onFailure() {}, onSuperseded() {} });
+    worker.kept = await client.keepRegistered(body, { keepTrying: true, onFailure() {}, onSuperseded() {} });
   }
 }

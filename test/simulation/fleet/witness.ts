@@ -21,7 +21,7 @@ export function startWitness(fleet: Fleet, machine: Machine, judgesCalls: boolea
     });
     for (const service of fleet.day.services) {
       const view = client.follow({ services: [service.name], environment: service.environment });
-      const caller = new CallerByName(fleet, { service, machine }, view, { reporter, judgesCalls });
+      const caller = new CallerByName(fleet, { service, machine }, view, { reporter, witness, judgesCalls });
       const call = () => {
         process.clock.after(callEveryMs, call);
         const choice = choiceIn(view, service.name);
@@ -52,6 +52,7 @@ export function startCalls(fleet: Fleet, unit: Unit, { process, client }: Client
   const view = client.follow({ services: [service.name], environment: service.environment });
   const caller = new CallerByName(fleet, { service, machine }, view, {
     reporter: reporterOf(client, name),
+    witness,
     judgesCalls: false,
     methods: everyMs > callEveryMs ? ['GET'] : undefined,
   });
@@ -59,9 +60,7 @@ export function startCalls(fleet: Fleet, unit: Unit, { process, client }: Client
     process.clock.after(everyMs, call);
     const choice = choiceIn(view, service.name);
     if (choice) caller.call(choice);
-    const isServed = !truth.isWalled(machine.name) && truth.placesOf(calls).some(({ works }) => works);
-    if (!isServed) unit.failCalls('502', Infinity);
-    else if (place.hiddenFault?.kind === '502') place.hiddenFault.untilMs = truth.nowMs;
+    unit.passOn('502', truth.isWalled(machine.name, service) || !truth.placesOf(calls).some(({ works }) => works));
   };
   process.clock.after(callEveryMs, call);
 }

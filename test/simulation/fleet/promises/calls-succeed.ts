@@ -157,11 +157,11 @@ export class CallsSucceed {
 
   #worksSince(address: string, sinceMs: number): boolean {
     const { place, leftMs } = this.#truth.at(address);
-    if (
-      this.#truth.isWalled(this.#caller.host, sinceMs) ||
-      place?.hiddenFaults.some(({ untilMs }) => untilMs > sinceMs)
-    )
-      return false;
+    const faults = [
+      ...this.#truth.faultsOf(this.#caller.host, this.#caller.service, sinceMs),
+      ...(place?.hiddenFaults ?? []),
+    ];
+    if (faults.some(({ untilMs }) => untilMs > sinceMs)) return false;
     return leftMs === Infinity && place?.since(sinceMs, deaths).length === 0;
   }
 

@@ -1,16 +1,22 @@
 /** Promise 3: planned work keeps the minimum. */
 
-import { checkPace, isKnown } from '../bounds.ts';
+import { checkPace, isKnown, tracesAt } from '../bounds.ts';
 import type { Fleet } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Stop } from '../operators.ts';
-import { deaths, type Place, type Program, silences } from '../truth.ts';
+import { deaths, type Place, type Program, type Spell, type SpellKind, silences } from '../truth.ts';
 
 /** Every proof lasts at least until the next probe or heartbeat. */
 const proofMs = checkPace.interval * 1_000;
 
 /** A run that was started against failing probes is a repair when they have failed for this long. */
 const repairAfterMs = 60_000;
+
+/** A process that registers when it is ready has done so after this time. */
+const registeredMs = 900;
+
+/** These leave at most a dead id beside the process that answers. */
+const replacements: readonly SpellKind[] = ['killed', 'crashed', 'starting'];
 
 export class MinimumKept {
   readonly #fleet: Fleet;
@@ -46,6 +52,27 @@ export class MinimumKept {
     const count = [...reached].filter((each) => each === place || each.installed.at(-1)?.program === program).length;
     const spread = `a bad release reaches ${count} of the ${places.length} hosts of ${label}, whose minimum is ${minUp}`;
     story.expect('3-bad-release-spreads', count <= places.length - minUp, spread);
+  }
+
+  /** Judges a plain drain that the registry has granted. Each place is one server, whatever its number of ids. */
+  judgeDrain(place: Place, asked: Spell): void {
+    const { truth, story } = this.#fleet;
+    const { label, minUp } = place.service;
+    if (minUp === 0 || !this.#isSurelyInUse(place, asked)) return;
+    const counts = (each: Place) => (each.answers ? !each.has('drained') : this.#isExcused(each));
+    const others = truth.placesOf(label).filter((each) => each !== place && counts(each)).length;
+    const message = `${place.label} is drained while ${others} other servers serve, and the minimum is ${minUp}`;
+    story.expect('3-drain-below-minimum', others >= minUp, message);
+  }
+
+  /** The guard lets everybody drain an instance that has failed, or that drains already. */
+  #isSurelyInUse(place: Place, asked: Spell): boolean {
+    const { truth } = this.#fleet;
+    const { health, usesServe } = place.service;
+    const traces = tracesAt(truth, place, asked.fromMs);
+    const harmless = health === 'heartbeats' && usesServe ? replacements : [];
+    const isRegistered = place.since(asked.fromMs - registeredMs, deaths).length === 0;
+    return isRegistered && traces.filter((kind) => !harmless.includes(kind)).join() === 'drain';
   }
 
   #isExcused(place: Place): boolean {

@@ -1,17 +1,18 @@
 /** The other half of promise 3: the guard lets a good release finish, and lets it repair a failed service. */
 
 import { reconnectMs, tracesAt } from '../bounds.ts';
-import type { DayEvent } from '../day.ts';
+import type { Day, DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { quickRebootMs } from '../machine.ts';
 import type { Rollout } from '../operators.ts';
+import type { Story } from '../story.ts';
 import { isBad, type SpellKind, silences } from '../truth.ts';
 
 /** No release cures these. */
 const hindrances: readonly SpellKind[] = [...silences, 'engine', 'power', 'moved', 'dependency', 'warning'];
 
 /** A rollout must finish in spite of these events. */
-const harmless: readonly string[] = ['fail-probe', 'lose-events', 'break-events'];
+const harmless: readonly string[] = ['fail-probe', 'kill-worker', 'lose-events', 'break-events'];
 
 /** A `deploy` goes from host to host, so it can overwrite the release of a later rollout of the same service. */
 function lastStepMs({ atMs, verb, words, options }: DayEvent, label: string): number {
@@ -31,6 +32,7 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   const startMs = truth.nowMs;
   const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
   const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);
+  story.rollouts.set(startMs, haveSucceeded);
   const isDisturbed =
     day.events.some(
       (each) => lastStepMs(each, service.label) > startMs && each.atMs < truth.nowMs && !harmless.includes(each.verb),
@@ -45,4 +47,26 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
     haveSucceeded && done === units.length,
     `${done} of ${units.length} hosts serve the good release, and ${commands}`,
   );
+}
+
+/** Up to this feature level, the guard counts registrations. */
+const formerLevel = 13;
+
+/**
+ * No disturbance excuses a rollout that the former guard would have let finish without breaking the minimum.
+ * @param live runs the day again
+ */
+export async function judgeAgainstFormerGuard(
+  story: Story,
+  day: Day,
+  live: (day: Day) => Promise<Story>,
+): Promise<void> {
+  const stalled = [...story.rollouts].filter(([, hasSucceeded]) => !hasSucceeded);
+  if (stalled.length === 0 || day.featureLevel !== undefined) return;
+  const { rollouts, breaches } = await live({ ...day, featureLevel: formerLevel });
+  const wasSafe = !breaches.some(({ check }) => check.endsWith('-below-minimum') && !check.includes('drain'));
+  for (const [atMs] of stalled) {
+    const message = `the rollout of ${Math.floor(atMs / 1_000)}s does not finish, although it does at level ${formerLevel}`;
+    story.expect('3-finished-formerly', !(wasSafe && rollouts.get(atMs)), message);
+  }
 }

@@ -63,7 +63,9 @@ export class TroubleReported {
       // Only some interfaces give traffic to an instance with a warning, so it may count or not.
       const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length;
       const count = verdict?.serving ?? 0;
-      const isTrue = count >= least && count <= serving.length;
+      // Reports count registrations, and a killed worker stays listed within its bound.
+      const { workers } = this.#service;
+      const isTrue = count >= least * workers && (workers > 1 || count <= serving.length);
       story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
     }
   }
@@ -74,7 +76,11 @@ export class TroubleReported {
     const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
     const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
     if (changing.length === 0)
-      story.expect('4-invented-loss', stated <= usual.most, `${states}, which is at most ${usual.most}`);
+      story.expect(
+        '4-invented-loss',
+        stated <= usual.most * this.#service.workers,
+        `${states}, which is at most ${usual.most}`,
+      );
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;
     // Within its bound, a dead process still counts beside a successor with a new id, so only the vacancy shows the loss.
