@@ -8,7 +8,7 @@ import type { PastChange } from '../../model/history.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { cut, cutName, failingCheckOf, listOf, type ToolOutput } from './results.ts';
 
-/** The registry's own sentences quote texts of clients, so they are cleaned too. This limit leaves them whole. */
+/** The registry's own sentences quote texts of clients, so they are cut too. This limit leaves them whole. */
 const maxSentenceCharacters = 2_000;
 
 export function changeOf(change: PastChange): ToolOutput {

@@ -7,6 +7,7 @@ import {
   type Transport,
 } from '@modelcontextprotocol/server';
 import { version } from '../../base/runtime/version.ts';
+import { visibleLine } from '../../base/text/printable.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { parseCatalogQuery } from '../../model/queries/queries.ts';
 import { operations } from '../operations.ts';
@@ -81,7 +82,7 @@ export function createServer(readerFor: (signal: AbortSignal) => McpReader, { er
   server.setRequestHandler('resources/read', async ({ params: { uri } }, { mcpReq }) => {
     const [reader, name] = [readerFor(mcpReq.signal), serviceOfResource(uri)];
     try {
-      return { contents: [{ uri, mimeType, text: JSON.stringify(await readService(reader, name)) }] };
+      return { contents: [{ uri, mimeType, text: JSON.stringify(visible(await readService(reader, name))) }] };
     } catch (thrown) {
       const error = reader.explain(thrown);
       throw error.code === 'service_not_found' ? new ResourceNotFoundError(uri, error.message) : protocolError(error);
@@ -102,7 +103,16 @@ function refuseCursor(cursor: string | undefined): void {
   if (cursor) throw new ProtocolError(ProtocolErrorCode.InvalidParams, 'This list has only one page. Omit the cursor.');
 }
 
-function toolResult(result: ToolOutput): CallToolResult {
+/** Cleans every text and every key. All results pass through here, so no tool and no new field can forget it. */
+function visible<T>(value: T): T {
+  if (typeof value === 'string') return visibleLine(value) as T;
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(visible) as T;
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [visibleLine(key), visible(each)])) as T;
+}
+
+function toolResult(output: ToolOutput): CallToolResult {
+  const result = visible(output);
   return { content: [{ type: 'text', text: JSON.stringify(result) }], structuredContent: result };
 }
 
@@ -116,5 +126,5 @@ function toolError({ code, message, retryable, details }: RegistryError): CallTo
 
 function protocolError({ code, message }: RegistryError): ProtocolError {
   const { InvalidParams, InternalError } = ProtocolErrorCode;
-  return new ProtocolError(code === 'invalid_parameter' ? InvalidParams : InternalError, message);
+  return new ProtocolError(code === 'invalid_parameter' ? InvalidParams : InternalError, visible(message));
 }

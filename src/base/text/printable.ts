@@ -11,12 +11,13 @@ export function printableLines(text: string): string {
   return text.split('\n').map(printable).join('\n');
 }
 
-/**
- * Shortens text to one line of at most `most` characters. It removes invisible characters, which a language model would
- * read but a person would not see.
- */
+/** Makes one line of a text, and removes invisible characters, which a language model would read but a person would not see. */
+export function visibleLine(text: string): string {
+  return text.replace(/\s+/g, ' ').replace(/[\p{C}\p{Default_Ignorable_Code_Point}]/gu, '');
+}
+
+/** Works like `visibleLine`, and shortens the line to at most `most` characters. */
 export function shortLine(text: string, most: number): string {
-  const line = text.replace(/\s+/g, ' ').replace(/[\p{C}\p{Default_Ignorable_Code_Point}]/gu, '');
-  const characters = [...line.trim()];
+  const characters = [...visibleLine(text).trim()];
   return (characters.length > most ? [...characters.slice(0, most - 1), '…'] : characters).join('');
 }

@@ -42,6 +42,23 @@ test.each(revisions)('%s: has eight short tools that only read, and finds a serv
   expect(await ask('cluster_status')).toMatchObject({ status: 'healthy', instances: { up: 0, unhealthy: 1 } });
 });
 
+test('no field of any result has invisible characters', async () => {
+  const hidden = 'kernel\u200b up\u{e0041}date\u001b\u202e';
+  const metadata = { min_up: 2, description: hidden, owner: hidden, region: hidden, tools: [hidden], [hidden]: hidden };
+  for (const id of ['a', 'b']) await register('shop', metadata, { id, interfaces: { [hidden]: hidden } });
+  const drain = { draining: true, force: true, reason: hidden };
+  expect((await call(registry.url, 'PATCH', '/v1/services/shop/a/maintenance', drain)).status).toBe(200);
+  const { client, ask } = await connect();
+  const values: Record<string, string> = { service: 'shop', task: 'kernel' };
+  const results: unknown[] = [await client.readResource({ uri: 'manifest://services/shop' })];
+  for (const { name, inputSchema } of (await client.listTools()).tools) {
+    const input = Object.fromEntries((inputSchema.required ?? []).map((key) => [key, values[key]]));
+    results.push(await client.callTool({ name, arguments: input }), await ask(name, { [hidden]: hidden }));
+  }
+  expect(JSON.stringify(results)).not.toMatch(/\p{C}|\\u001b/u);
+  expect((await ask('why', { service: 'shop' })).verdict.drained).toMatchObject([{ reason: 'kernel update' }]);
+});
+
 test('names direct dependents first, and lists changes', async () => {
   await register('shop', { dependencies: ['billing'] });
   await register('app', { dependencies: ['shop'] });
