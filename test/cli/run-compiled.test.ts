@@ -44,6 +44,21 @@ test('adds the functions that a running program has called to the cache', async 
   expect(bytes()).toBeGreaterThan(before);
 });
 
+test('loads the late files of a running command from its own release, and keeps no other command', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const write = (name: string, value: string) => writeFileSync(join(directory, name), `module.exports = ${value};`);
+  write('program.cjs', '[require("./part.cjs"), () => require("./other.cjs")]');
+  write('part.cjs', '() => require("./late.cjs")');
+  write('late.cjs', 'require("./shared.cjs")');
+  for (const name of ['shared.cjs', 'other.cjs']) write(name, '"old"');
+  const [late, other] = (await run()) as [() => string, () => string];
+  vi.runAllTimers();
+  rmSync(join(directory, 'late.cjs'));
+  for (const name of ['shared.cjs', 'other.cjs']) write(name, '"new"');
+  expect([late(), other()]).toEqual(['old', 'new']);
+});
+
 test('does not use the code of an older source of the same length', async () => {
   await run();
   writePart('b');
