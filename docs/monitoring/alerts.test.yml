@@ -551,3 +551,30 @@ tests:
       - expr: ALERTS{service="web"}
         eval_time: 100m
         exp_samples: []
+
+  - interval: 1m
+    input_series:
+      - series: 'manifest_report_errors_total{instance="later", part="history"}'
+        values: "0x20 1x30"
+      - series: 'manifest_report_errors_total{instance="at-start", part="history"}'
+        values: "1x50"
+      - series: 'manifest_report_errors_total{instance="healthy", part="history"}'
+        values: "0x50"
+      - series: 'process_start_time_seconds{instance="at-start"}'
+        values: "0x50"
+      - series: 'process_start_time_seconds{instance="healthy"}'
+        values: "0x50"
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="ManifestReportErrors", instance="at-start"}'
+            value: 1
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - labels: '{alertname="ManifestReportErrors", instance="later"}'
+            value: 1
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: []

@@ -160,6 +160,16 @@ groups:
           summary: "{{ $labels.instance }} has no keys of a JWT issuer"
           description: The member cannot accept the tokens of this issuer. "chora-manifest status" names the issuer, and the member's log has the reason.
 
+      # The second condition finds an error during a start, which comes before the first scrape.
+      - alert: ManifestReportErrors
+        expr: >
+          increase(manifest_report_errors_total[15m]) > 0
+          or manifest_report_errors_total > 0 and on (job, instance) time() - process_start_time_seconds < 900
+        labels: { severity: warning }
+        annotations:
+          summary: "The reports of {{ $labels.instance }} had an error in the part {{ $labels.part }}"
+          description: Lookups and writes are not affected, but the verdicts, the history or other reports of this member may be incomplete. Check your services at another member, and report the error in this member's log as a bug.
+
       - alert: ManifestClockIsWrong
         expr: abs(manifest_clock_offset_seconds) > 5
         for: 5m
