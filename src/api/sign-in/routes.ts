@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { RegistryError } from '../../model/errors.ts';
+import { safeParse } from '../../model/validation/safe-parse.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { RestRequest, ServedRoute } from '../http/route.ts';
 import type { Operation } from '../operations.ts';
@@ -72,7 +73,7 @@ function step(method: 'GET' | 'POST', path: string, respond: (request: RestReque
 
 /** The error names the field but not its value, which can be a secret of the sign-in. */
 function parseBody<Body>({ body }: RestRequest, schema: z.ZodType<Body>): Body {
-  const { data, error } = schema.safeParse(body);
+  const { data, error } = safeParse(schema, body);
   if (!error) return data;
   const field = error.issues[0]?.path.join('.') || 'body';
   const message = `The sign-in request has no valid "${field}". Reload the web UI, and sign in again.`;

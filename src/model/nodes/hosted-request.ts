@@ -5,6 +5,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { checkFields } from '../checks/check-schemas.ts';
 import { invalidField } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
+import { safeParse } from '../validation/safe-parse.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
 import { agentCheckId, maxNodeMetaBytes, nodeNames } from './nodes.ts';
 import { maxCauseCharacters, maxRefusedServices } from './refused-services.ts';
@@ -95,7 +96,7 @@ export function parseHostedInstance(body: unknown): HostedInstance {
     const message = `refused can have at most ${maxRefusedServices} entries.`;
     throw invalidField('refused', message);
   }
-  const { data, error } = hostedInstance.safeParse(body);
+  const { data, error } = safeParse(hostedInstance, body);
   if (!error) return data;
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.').slice(0, 200) || undefined;

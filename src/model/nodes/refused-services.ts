@@ -31,7 +31,9 @@ export function refusedServicesOf({ metadata }: { readonly metadata: Metadata })
     typeof (each.cause ?? '') === 'string' &&
     Number.isFinite(each.since_ms) &&
     each.since_ms >= 0;
-  return listed.slice(0, maxRefusedServices).filter(isValid);
+  const valid: readonly RefusedService[] = listed.slice(0, maxRefusedServices).filter(isValid);
+  // Timestamps can be formatted only from whole milliseconds.
+  return valid.map((each) => ({ ...each, since_ms: Math.floor(each.since_ms) }));
 }
 
 export function refusedNames(refused: readonly RefusedService[]): readonly string[] {

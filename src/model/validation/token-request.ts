@@ -10,6 +10,7 @@ import {
   type TokenUpdate,
 } from '../tokens.ts';
 import { environmentName, maxNameCharacters } from './registration-schemas.ts';
+import { safeParse } from './safe-parse.ts';
 
 export const maxPatterns = 32;
 
@@ -141,7 +142,7 @@ export function rightsAfter(token: StoredToken, { add_write = [], ...replaced }:
  * @throws RegistryError `validation_error`
  */
 export function parseRequest<T>(schema: z.ZodType<T>, body: unknown, what = 'The request body'): T {
-  const { data, error } = schema.safeParse(body);
+  const { data, error } = safeParse(schema, body);
   if (!error) return data;
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.') || undefined;

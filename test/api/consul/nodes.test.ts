@@ -111,6 +111,12 @@ test("Consul's reads and DNS show the node, and not the service of the agents", 
     expect(JSON.stringify(await read(path))).not.toContain('5432');
 });
 
+test('a refusal whose time has a fraction of a millisecond is explained', async () => {
+  const { host, read } = await started();
+  await host({ refused: [{ name: 'pg', of_token: true, since_ms: 1_000.5 }] });
+  expect((await read(`why/${agentService}`)).summary).toContain('since 1970-01-01T00:00:01Z');
+});
+
 test('a silent node loses its traffic, its default sessions and its name, but not before its agent fails its reads', async () => {
   const { host, put, send, read, registry, clock } = await started();
   const create = () => send('PUT', 'session/create?hosted=Db-1');

@@ -437,6 +437,16 @@ test('an update of the lease times is rejected without the advice to put them un
   );
 });
 
+test.each(['version', 'name', 'id'])('%s is refused if it is an object whose length is no number', (field) => {
+  const odd = { length: { toString: false } };
+  for (const parseAny of [parseUpdate, parseRegistrationBody]) {
+    expect(() => parseAny({ ...valid, [field]: odd })).toThrow(
+      expect.objectContaining({ code: 'validation_error', field }),
+    );
+  }
+  expect(parse({ metadata: odd, permanent: true }).metadata).toEqual(odd);
+});
+
 test('an update ignores what a record has because it was read, so that it can be sent back', () => {
   const patch = { name: 'a', id: 'a-1', lease_id: 7, version: '1.0.0' };
   const facts = {
