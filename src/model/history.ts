@@ -80,7 +80,7 @@ export interface HistoryPage {
   readonly begins_at: string;
   /** Pass this value as `before` to get the next page, which can be empty. It is `null` on the last page. */
   readonly next: number | null;
-  /** All matching changes after this time are on this page or an earlier one. */
+  /** All matching changes that the member has after this time are on this page or an earlier one. */
   readonly searched_back_to: string;
   /**
    * The numbers of matching changes in at most 240 time intervals, oldest first. Intervals without changes are omitted.

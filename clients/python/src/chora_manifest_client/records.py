@@ -416,7 +416,7 @@ class HistoryPage(_OptionalOfHistoryPage):
     begins_at: str
     #: For ``before``: gets the next page. ``None`` on the last one.
     next: Optional[int]
-    #: All matching changes after this time are on this page or an earlier one.
+    #: All matching changes that the member has after this time are on this page or an earlier one.
     searched_back_to: str
     #: Oldest first. Intervals without changes are omitted.
     intervals: List[ChangesInInterval]

@@ -67,7 +67,9 @@ export const history = fieldsOf<HistoryPage>()({
     .describe(
       'To get the next page, send this value as the parameter before. null on the last page. A page can be empty although there is a next one.',
     ),
-  searched_back_to: timestamp.describe('All matching changes after this time are on this page or an earlier one.'),
+  searched_back_to: timestamp.describe(
+    'All matching changes that the member has after this time are on this page or an earlier one.',
+  ),
   intervals: z
     .array(z.object({ at: timestamp, changes: count, failures: count }))
     .describe(
