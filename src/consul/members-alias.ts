@@ -5,7 +5,7 @@
  */
 
 import type { ServiceScope } from '../model/compat.ts';
-import { nativeName } from '../model/consul/native-names.ts';
+import { distinctName, nativeName } from '../model/consul/native-names.ts';
 import { membersService } from '../model/members-service.ts';
 
 /** Consul lists its own servers under this name. */
@@ -14,5 +14,6 @@ export const serversService = 'consul';
 /** Returns the scope of a read that names a service in DNS or in Consul's API. */
 export function scopeOfService(shownName: string, datacenter?: string): ServiceScope {
   const name = nativeName(shownName);
-  return { of: 'service', name, datacenter, standIn: name === serversService ? membersService : undefined };
+  const standIn = name === serversService ? membersService : undefined;
+  return { of: 'service', name, distinctName: distinctName(shownName), datacenter, standIn };
 }

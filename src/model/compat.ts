@@ -102,6 +102,8 @@ export type ListingScope =
 export interface ServiceScope extends InRegions {
   readonly of: 'service';
   readonly name: string;
+  /** A second name under which the service can be listed. The view gets the instances of both. */
+  readonly distinctName?: string | undefined;
   /** While the service has no instance in these regions, the view gets the instances of this other service under `name`. */
   readonly standIn?: string | undefined;
   /** Whether the response shows no health, so that a blocking read can keep waiting through a change of status. */

@@ -2,7 +2,7 @@
 
 import dnsPacket from 'dns-packet';
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { endpointOf, endpointsOf } from '../../model/endpoints.ts';
 import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { WatchedRecord } from '../../model/records.ts';
@@ -29,7 +29,11 @@ export function partsOf(target: string, { status, body }: Answer): Part[] {
   const json = status === 200 ? readJson(body) : undefined;
   if (!json) return [];
   if (!listsNames(target)) return [json].flat().map((content) => ({ content, ...identityOf(content) }));
-  return Object.entries(json).map(([key, content]) => ({ key, content, isOf: ({ name }) => name === nativeName(key) }));
+  return Object.entries(json).map(([key, content]) => ({
+    key,
+    content,
+    isOf: ({ name }) => nativeNamesOf(key).includes(name),
+  }));
 }
 
 /** Returns a body in the form of the old answer. It has the kept parts of that answer, and all other fresh parts. */
@@ -56,7 +60,7 @@ function identityOf(content: unknown): Omit<Part, 'content'> {
     const isOf = (record: WatchedRecord) =>
       CheckID === agentCheckId
         ? nodeNameOf(record) === Node
-        : record.id === ServiceID && record.name === nativeName(ServiceName);
+        : record.id === ServiceID && nativeNamesOf(ServiceName).includes(record.name);
     return { key: `${Node}/${CheckID}`, isOf };
   }
   if (Service) return ofService(`${Node?.Node}/${Service.ID}`, Service.Service, Service.Address, Service.Port);
@@ -66,7 +70,7 @@ function identityOf(content: unknown): Omit<Part, 'content'> {
 }
 
 function ofService(key: string, name: string, host: string, port: number): Omit<Part, 'content'> {
-  return { key, isOf: (record) => record.name === nativeName(name) && isAt(record, host, port) };
+  return { key, isOf: (record) => nativeNamesOf(name).includes(record.name) && isAt(record, host, port) };
 }
 
 function ofRecord(name: string, id: string): Omit<Part, 'content'> {

@@ -10,7 +10,7 @@ import {
   isLastResortAfter,
   isSilentAfter,
 } from '../../model/client-partition.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
 import type { WatchedRecord } from '../../model/records.ts';
@@ -95,7 +95,7 @@ export class AwaitedParts {
   #absent(cut: ClientPartition, target: string, lost: readonly Part[], reader: MemberReader): Promise<Absent> {
     const asked = serviceOf(target);
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
-    if (asked) search.set('service', nativeName(asked.service));
+    for (const name of asked ? nativeNamesOf(asked.service) : []) search.append('service', name);
     const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
     const shared = this.#shared.get(key);
     if (shared) return shared;

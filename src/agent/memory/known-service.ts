@@ -9,7 +9,7 @@ import { parseName } from '../../api/dns/names.ts';
 import { readQuery } from '../../api/dns/packets.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';
 
@@ -34,9 +34,12 @@ export async function askAgainIfKnown(
   const get = readerAt(member, token, facilities);
   const { service, datacenter } = asked;
   const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
-  const list = `/v1/services/${encodeURIComponent(nativeName(service))}/instances?${search}`;
-  const listed = await get(list, bufferBytes);
-  return listed?.status === 200 && !isEmpty(list, { ...listed, headers: {} }) ? get(target, bufferBytes) : null;
+  for (const name of nativeNamesOf(service)) {
+    const list = `/v1/services/${encodeURIComponent(name)}/instances?${search}`;
+    const listed = await get(list, bufferBytes);
+    if (listed?.status === 200 && !isEmpty(list, { ...listed, headers: {} })) return get(target, bufferBytes);
+  }
+  return null;
 }
 
 /** Returns a function for further reads before the agent answers. They share one time limit, and a failed read gives `null`. */

@@ -8,7 +8,7 @@ import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import type { OwnedService } from './definitions.ts';
@@ -67,7 +67,8 @@ export class Callers {
         `This token is limited to the node ${record.node}, and this is ${node}. Use another token.`,
       );
     const identity = { ...record, expiresAtMs: null } as Identity;
-    const name = service ? nativeName(service.name) : agentService;
+    const names = service ? nativeNamesOf(service.name) : [];
+    const name = names.find((each) => mayChange(identity, each)) ?? names[0] ?? agentService;
     const environments = environmentsOf(identity, name);
     if (mayChange(identity, name) && (environments?.includes(environmentIn(service?.meta) ?? '') ?? true)) return;
     const what = service
