@@ -24,7 +24,9 @@ const declared = [0, 1, 2, '2', '02', 1e30, '9'.repeat(400), -1, 1.5, '1.5', ' 2
 /** The first instance is to be drained. */
 const caseOf = (requested: number, instances: readonly object[]) => ({
   requested,
-  records: instances.map((state, at) => ({ name: 'billing', id: `i-${at}`, metadata: {}, ...state }) as InstanceRecord),
+  records: instances.map(
+    (state, at) => ({ name: 'billing', id: `i-${at}`, interfaces: {}, metadata: {}, ...state }) as InstanceRecord,
+  ),
 });
 
 const cases = [

@@ -2,11 +2,12 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
 import { isGuarded } from '../../model/drains/guard.ts';
+import { apartFrom, workersOf } from '../../model/drains/servers.ts';
 import type { PastChange } from '../../model/history.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { proofMsOf } from './recovery.ts';
-import { isAtSiteOf, recordOf, removalsOf, successorOf } from './succession.ts';
+import { isAtSiteOf, newestOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import type { TargetContext } from './target.ts';
 
 /** The pause between two reads that wait for a heartbeat. */
@@ -32,7 +33,7 @@ export interface FoundProcess extends Look {
  */
 type Site = 'own' | 'shared' | 'maybe-shared' | 'contested';
 
-/** Reads the instance of one process. Its id changes if a successor registers. */
+/** Reads the instance of one process, or one worker of a server. Its id changes if a successor registers. */
 export class FollowedProcess {
   /** The earlier ids that never expire, as of the last read. */
   leftovers: readonly string[] = [];
@@ -42,6 +43,9 @@ export class FollowedProcess {
   #key: InstanceKey;
   #latest: InstanceRecord | undefined;
   #site: Site = 'maybe-shared';
+  /** The greatest lease among the server's workers at its drain. A worker with a greater lease has started since. */
+  #lastOldLeaseId: number | undefined;
+  #drainsAlone = false;
 
   constructor(key: InstanceKey, context: TargetContext) {
     this.#key = key;
@@ -75,7 +79,8 @@ export class FollowedProcess {
   noteDrain(instances: readonly InstanceRecord[]): void {
     this.settle(true);
     const own = this.#latest;
-    const hasNeighbour = own && instances.some((each) => each.id !== own.id && isAtSiteOf(own, each));
+    if (own) this.#lastOldLeaseId = newestOf([own, ...workersOf(own, instances)])?.lease_id;
+    const hasNeighbour = own && apartFrom(own, instances).some((each) => each.id !== own.id && isAtSiteOf(own, each));
     if (!this.sharesAddress) this.#site = hasNeighbour ? 'maybe-shared' : 'own';
   }
 
@@ -102,7 +107,11 @@ export class FollowedProcess {
     const former = listed() ?? this.#latest;
     const own = listed();
     if (own && isGuarded(own)) this.#keep(own, instances);
-    else if (former) this.#follow(former, instances);
+    else if (former) {
+      if (own?.draining && workersOf(own, instances).some(({ draining }) => !draining)) this.#noteLoneDrain();
+      this.#follow(former, instances);
+      if (!this.#drainsAlone) this.#followWorker(instances);
+    }
     this.leftovers = instances
       .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
       .map(({ name, id }) => `${name}/${id}`);
@@ -124,15 +133,35 @@ export class FollowedProcess {
   /** An instance in use stays the target. If it sends no heartbeats, nothing can show that a newer id is more than a peer. */
   #keep(own: InstanceRecord, others: readonly InstanceRecord[]): void {
     this.#latest = own;
-    if (hasPeerAtAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others))) this.#site = 'shared';
+    if (hasPeerAtAddress(own, apartFrom(own, others)) || (!needsHeartbeats(own) && successorOf(own, others)))
+      this.#site = 'shared';
   }
 
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
     this.#ids.add(former.id);
-    if (sharesAddress(former, others)) this.#site = 'shared';
+    if (sharesAddress(former, apartFrom(former, others))) this.#site = 'shared';
     const successor = !this.sharesAddress && successorOf(former, others);
     if (successor && this.#site === 'maybe-shared' && !needsHeartbeats(former)) this.#site = 'contested';
     this.#latest = (!this.hasUnclearSuccessor && successor) || former;
     this.#key = { name: this.#key.name, id: this.#latest.id };
+  }
+
+  /** Below feature level 14, the registry takes workers for peers, so the drain stays with the named id. */
+  #noteLoneDrain(): void {
+    this.#drainsAlone = true;
+    this.#site = 'shared';
+  }
+
+  /** Before the drain, any living worker stands for the server. After it, only a new worker can show that the server works. */
+  #followWorker(instances: readonly InstanceRecord[]): void {
+    const former = this.#latest;
+    const workers = former ? workersOf(former, instances) : [];
+    const living = workers.filter(({ status }) => status !== 'unhealthy');
+    const lastOld = this.#lastOldLeaseId;
+    if (lastOld === undefined && living.some(({ id }) => id === former?.id)) return;
+    const worker = newestOf(living.filter(({ lease_id }) => lease_id > (lastOld ?? 0)));
+    if (!worker) return;
+    this.#latest = worker;
+    this.#key = { name: worker.name, id: worker.id };
   }
 }

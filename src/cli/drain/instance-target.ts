@@ -1,6 +1,7 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf, spelledLike } from '../../model/drains/guard.ts';
 import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
+import { workersOf } from '../../model/drains/servers.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
@@ -143,7 +144,9 @@ export class InstanceTarget implements RestartTarget {
 
   #readingOf({ instances, own, removal }: FoundProcess): TargetReading | undefined {
     const record = this.#latest;
-    return record && { record, instances, removal: own ? undefined : removal, ids: [record.id] };
+    if (!record) return undefined;
+    const ids = [...new Set([record, ...workersOf(record, instances)].map(({ id }) => id))];
+    return { record, instances, removal: own ? undefined : removal, ids };
   }
 
   /** Writes the drain, and notes what there is to undo. @returns the revision of the drain */

@@ -22,6 +22,9 @@ type State =
   | { readonly kind: 'planned'; readonly wasInUse: boolean }
   | { readonly kind: 'repair'; readonly up?: { readonly leaseId: number; readonly sinceMs: number } };
 
+/** Such an instance may be a peer at a shared address, which counts again after its next heartbeat. */
+const supersededText = 'An instance has been silent since another one took its address.';
+
 function seemsToWork({ record, instances }: TargetReading): boolean {
   return instances.some((each) => each.id === record.id && isGuarded({ ...each, draining: undefined }));
 }
@@ -88,8 +91,12 @@ export class Purpose {
   }
 
   async #guard(seen: TargetReading, report: ServiceReport, isPlanned: boolean): Promise<void> {
+    const listed = countWithout(seen, [], this.#context.request.min_up);
+    const replaced = listed.not_counting.filter(({ why }) => why === 'replaced').length;
+    if (this.#found.isInUse && !hasRoom(listed) && listed.counting_total + replaced >= listed.min_up)
+      throw new TooEarly(listed, supersededText);
     // If the listed instances leave no room, the registry refuses the drain itself.
-    if (this.#found.isInUse && hasRoom(countWithout(seen, [], this.#context.request.min_up))) {
+    if (this.#found.isInUse && hasRoom(listed)) {
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
       if (!this.#found.repairsCalls) this.#guardSuperseded(seen, report);
     }
@@ -106,11 +113,11 @@ export class Purpose {
       );
   }
 
-  /** The registry counts a dead process beside its successor. A peer at a shared address counts again after a heartbeat. */
+  /** A run can wait for heartbeats, so it also doubts the instances that the registry takes for peers, as do older registries. */
   #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
     const ids = findSuperseded(seen.instances).map(({ id }) => id);
     const count = this.#callers.count(seen, report, ids);
-    if (!hasRoom(count)) throw new TooEarly(count, 'An instance has been silent since another one took its address.');
+    if (!hasRoom(count)) throw new TooEarly(count, supersededText);
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */

@@ -2,6 +2,7 @@
 
 import { shellWord } from '../../base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../model/checks/checks.ts';
+import { apartFrom } from '../../model/drains/servers.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
@@ -27,7 +28,7 @@ function mayBeOneProcess(older: InstanceRecord, newer: InstanceRecord): boolean 
 /** @throws CommandError if the process of `own` may keep its traffic under another id. That id may also be a peer. */
 export function refuseSecondId(own: InstanceRecord, instances: readonly InstanceRecord[], request: DrainRequest): void {
   if (request.force) return;
-  for (const other of instances) {
+  for (const other of apartFrom(own, instances)) {
     const [older, newer] = own.lease_id < other.lease_id ? [own, other] : [other, own];
     if (other.id === own.id || other.draining || !mayBeOneProcess(older, newer)) continue;
     throw new CommandError(

@@ -1,8 +1,10 @@
 /** The drain of a node covers only what its agent has registered. */
 
-import { unguardedAt } from '../../model/drains/addresses.ts';
-import { countOf } from '../../model/drains/guard.ts';
-import { isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { countOf, environmentOf, minimumOf } from '../../model/drains/guard.ts';
+import { workersOf } from '../../model/drains/servers.ts';
+import { endpointsOf } from '../../model/endpoints.ts';
+import { agentCheckId, isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { recordOf } from './succession.ts';
@@ -48,4 +50,23 @@ async function refuseUnheard(
     exitCodes.tooFewInstances,
     'try again when the node reaches the registry, or add --force if you know that the machine is down',
   );
+}
+
+/**
+ * Returns the instances with a minimum that go down with a node, but that its drain does not cover, because its agent has
+ * not registered them. Every machine has the loopback address, so that address shows nothing.
+ * @param node the instance that stands for the node
+ * @param records all local instances
+ * @param requested the `min_up` of the request
+ */
+function unguardedAt(node: InstanceRecord, records: readonly InstanceRecord[], requested = 0): InstanceRecord[] {
+  const hosts = [node.metadata.node_address, nodeNameOf(node)].map((each) => String(each).toLowerCase());
+  return records.filter((record) => {
+    if (record.draining || record.checks?.[0]?.id === agentCheckId) return false;
+    if (!endpointsOf(record.interfaces).some(({ host }) => hosts.includes(host) && !isLoopback(host))) return false;
+    const ofService = records.filter(({ name }) => name === record.name);
+    // The drain of one worker covers the others.
+    if (workersOf(record, ofService).some((each) => !each.draining && each.id < record.id)) return false;
+    return requested > 0 || minimumOf(ofService, environmentOf(record)) > 0;
+  });
 }

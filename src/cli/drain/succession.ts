@@ -3,6 +3,7 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { machineOf, sharesAddress, siteOf } from '../../model/drains/addresses.ts';
 import { isGuarded } from '../../model/drains/guard.ts';
+import { apartFrom, workersOf } from '../../model/drains/servers.ts';
 import { startOfCrashLoop } from '../../model/drains/short-failures.ts';
 import type { PastChange } from '../../model/history.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -30,12 +31,18 @@ export const isAtSiteOf = (one: InstanceRecord, other: InstanceRecord): boolean 
  * @param former the latest known record of the instance, which may still be listed
  */
 export function successorOf(former: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord | undefined {
-  return instances
-    .filter((each) => each.id !== former.id && each.lease_id > former.lease_id && isAtSiteOf(former, each))
-    .sort((one, other) => other.lease_id - one.lease_id)[0];
+  return newestOf(
+    apartFrom(former, instances).filter(
+      (each) => each.id !== former.id && each.lease_id > former.lease_id && isAtSiteOf(former, each),
+    ),
+  );
 }
 
-/** Returns the successor that has inherited the drain of an instance, or else the instance itself. */
+export function newestOf(instances: readonly InstanceRecord[]): InstanceRecord | undefined {
+  return instances.toSorted((one, other) => other.lease_id - one.lease_id)[0];
+}
+
+/** Returns the successor or the listed worker that has inherited the drain of an instance, or else the instance itself. */
 export async function findHeir(client: DrainClient, key: InstanceKey): Promise<InstanceKey> {
   const { name, id } = key;
   try {
@@ -44,8 +51,11 @@ export async function findHeir(client: DrainClient, key: InstanceKey): Promise<I
       ? listed
       : [...listed, ...(await removalsOf(client, name)).map(recordOf)];
     const former = known.find((each) => each.id === id);
-    const heir = former?.draining && !sharesAddress(former, known) && successorOf(former, known);
-    if (!heir) return key;
+    const heir = former?.draining && !sharesAddress(former, apartFrom(former, known)) && successorOf(former, known);
+    if (!heir) {
+      const worker = former && !listed.includes(former) && workersOf(former, listed).find(({ draining }) => draining);
+      return worker ? { name, id: worker.id } : key;
+    }
     const { changes } = await client.history({
       services: [name],
       instance_id: heir.id,

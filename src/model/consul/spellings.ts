@@ -27,6 +27,26 @@ export function meantByName<T extends Pick<InstanceRecord, 'consul_name'>>(insta
   return instances.filter(({ consul_name }) => consul_name === undefined);
 }
 
+/** The instances with one spelling in one environment. */
+export interface SpelledGroup {
+  readonly spelling: string | undefined;
+  /** The greatest minimum that they declare, or 0. */
+  readonly minUp: number;
+  /** The number of their servers. */
+  readonly size: number;
+}
+
+/**
+ * Whether the groups are taken for one service that is moving to its native name: they declare the same minimum, and apart,
+ * neither could ever spare an instance. The state machine uses this rule, so a change needs a feature level.
+ * @param requested the `min_up` of a request
+ */
+export function areOneService(groups: readonly SpelledGroup[], requested = 0): boolean {
+  const native = groups.find(({ spelling }) => spelling === undefined);
+  if (!native || groups.length !== 2) return false;
+  return groups.every(({ minUp, size }) => minUp === native.minUp && size <= Math.max(minUp, requested));
+}
+
 /** A text names at most this many spellings. */
 const maxNamed = 5;
 

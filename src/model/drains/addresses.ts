@@ -1,17 +1,15 @@
 /** Recognises by their addresses the processes that a restart affects, whatever their ids are. */
 
-import { isLoopback } from '../../base/loopback.ts';
 import { owningNodeOf } from '../access/node-limits.ts';
 import { needsHeartbeats } from '../checks/checks.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
 import { type InstanceHeader, unpackRegistration } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
 import { holdersOf } from '../maintenance.ts';
-import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
+import { nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
-import { environmentOf, minimumOf } from './guard.ts';
 
-type Located = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+export type Located = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
 
 /** Returns `host:port` of an instance's main interface. */
 export function addressOf({ interfaces, metadata }: Located): string | undefined {
@@ -98,21 +96,4 @@ function lifeOf(each: Instance | InstanceRecord): Life {
         until: each.lastHeartbeatMs,
       }
     : { id: each.id, site: siteOf(each), from: each.registered_at, until: each.last_heartbeat };
-}
-
-/**
- * Returns the instances with a minimum that go down with a node, but that its drain does not cover, because its agent has
- * not registered them. Every machine has the loopback address, so that address shows nothing.
- * @param node the instance that stands for the node
- * @param records all local instances
- * @param requested the `min_up` of the request
- */
-export function unguardedAt(node: InstanceRecord, records: readonly InstanceRecord[], requested = 0): InstanceRecord[] {
-  const hosts = [node.metadata.node_address, nodeNameOf(node)].map((each) => String(each).toLowerCase());
-  return records.filter((record) => {
-    if (record.draining || record.checks?.[0]?.id === agentCheckId) return false;
-    if (!endpointsOf(record.interfaces).some(({ host }) => hosts.includes(host) && !isLoopback(host))) return false;
-    const ofService = records.filter(({ name }) => name === record.name);
-    return requested > 0 || minimumOf(ofService, environmentOf(record)) > 0;
-  });
 }

@@ -3,7 +3,7 @@
  * it to instances, and the reports apply it to records.
  */
 
-import { meantByName } from '../consul/spellings.ts';
+import { areOneService, meantByName } from '../consul/spellings.ts';
 import type { InstanceHeader } from '../instance-header.ts';
 import { type RegistrationHeader, unpackRegistration } from '../instance-header.ts';
 import { instanceLabel } from '../nodes/instance-names.ts';
@@ -11,6 +11,7 @@ import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
+import { type Server, serversOf, workersOf } from './servers.ts';
 
 /** A header without `consul_name` counts as spelled like its native name. */
 export type SpelledHeader = InstanceHeader & Pick<InstanceRecord, 'consul_name'>;
@@ -25,7 +26,14 @@ export const maxNamedInstances = 10;
 /** A longer label is omitted, because the details of an error must fit into the trailers of gRPC. */
 const maxLabelCharacters = 80;
 
-export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown';
+/** No watch reports the heartbeat with which a replaced instance counts again, so a waiting drain asks this often. */
+const replacedRetrySeconds = 2;
+
+/** What a minimum counts. The state machine counts registrations below feature level 14. */
+export type CountedUnit = 'servers' | 'registrations';
+
+/** An instance is `replaced` if it has sent no heartbeat since another one took its address. */
+export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown' | 'replaced';
 
 export interface UncountedInstance {
   readonly id: string;
@@ -34,13 +42,18 @@ export interface UncountedInstance {
   readonly since?: string | undefined;
 }
 
-/** Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. */
+/**
+ * Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. In its lists and
+ * numbers, one worker stands for all workers of its server.
+ */
 export interface Shortfall {
   readonly service: string;
   readonly environment: Environment;
   readonly min_up: number;
   /** The number of the service's local instances in the environment, including those that were to be drained. */
   readonly instances: number;
+  /** True if several workers have counted as one instance, and absent otherwise. */
+  readonly has_workers?: boolean;
   /** The ids of the instances that would remain up. */
   readonly counting: readonly string[];
   readonly counting_total: number;
@@ -102,46 +115,35 @@ export function isGuarded(instance: AnyInstance): boolean {
 /**
  * Returns why these instances must not be drained together, or `null` if they may.
  * @param instances all instances of one service. Copies from other regions are ignored.
- * @param ids the instances to drain
+ * @param ids the instances to drain. The other workers of their servers leave with them.
  * @param requested the `min_up` of the request
  */
 export function shortfallOf(
   instances: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
+  unit: CountedUnit = 'servers',
 ): Shortfall | null {
   const drained = new Set(ids);
-  const leaving = instances.filter((each) => drained.has(registrationOf(each).id));
-  for (const spelling of [...new Set(leaving.map(({ consul_name }) => consul_name))].sort()) {
-    const alike = instances.filter(({ consul_name }) => consul_name === spelling);
-    const shortfall = shortfallOfSpelling(alike, ids, requested);
-    if (shortfall) return shortfall;
-  }
-  return null;
-}
-
-function shortfallOfSpelling(
-  instances: readonly AnyInstance[],
-  ids: readonly string[],
-  requested: number,
-): Shortfall | null {
-  const drained = new Set(ids);
-  const isLeaving = (instance: AnyInstance): boolean => drained.has(registrationOf(instance).id);
-  const guarded = instances.filter((each) => isLeaving(each) && isLocal(each) && isGuarded(each));
-  for (const environment of [...new Set(guarded.map(environmentOf))].sort()) {
-    const first = guarded.find((each) => environmentOf(each) === environment);
-    const minimum = Math.max(requested, minimumOf(instances, environment));
-    if (!first || minimum === 0) continue;
-    const counts = (each: AnyInstance): boolean =>
-      isLocalIn(each, environment) && !isLeaving(each) && whyNotCounted(each) === null;
-    if (instances.filter(counts).length < minimum)
-      return countOf(unpackRegistration(registrationOf(first)), instances, ids, requested);
+  const local = instances.filter(isLocal);
+  const named = local.filter((each) => drained.has(registrationOf(each).id));
+  const guarded = [...named, ...(unit === 'servers' ? named.flatMap((each) => workersOf(each, local)) : [])].filter(
+    isGuarded,
+  );
+  for (const spelling of [...new Set(guarded.map(({ consul_name }) => consul_name))].sort()) {
+    const alike = guarded.filter(({ consul_name }) => consul_name === spelling);
+    for (const environment of [...new Set(alike.map(environmentOf))].sort()) {
+      const first = alike.find((each) => environmentOf(each) === environment);
+      if (!first || Math.max(requested, minimumOf(local, environment)) === 0) continue;
+      const count = countOf(unpackRegistration(registrationOf(first)), local, ids, requested, unit);
+      if (count.counting_total < count.min_up) return count;
+    }
   }
   return null;
 }
 
 /**
- * Returns the instances with the spelling of `subject`, which alone count for its minimum. If the subject is not listed and
+ * Returns the instances with the spelling of `subject`, which alone declare its minimum. If the subject is not listed and
  * states no spelling, it is taken for an instance of the service that its native name means.
  */
 export function spelledLike<T extends AnyInstance>(
@@ -161,17 +163,23 @@ export function countOf(
   listed: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
+  unit: CountedUnit = 'servers',
 ): Shortfall {
-  const instances = spelledLike(subject, listed);
   const environment = subject.metadata.environment ?? assumedEnvironment;
-  const minimum = Math.max(requested, minimumOf(instances, environment));
+  const alike = spelledLike(subject, listed);
+  const minimum = Math.max(requested, minimumOf(alike, environment));
+  const instances = unit === 'servers' && countTogether(listed, environment, requested) ? listed : alike;
+  const local = instances.filter((each) => isLocalIn(each, environment));
+  const all = unit === 'servers' ? serversOf(local) : local.map((each) => ({ instances: [each], isReplaced: false }));
   const drained = new Set(ids);
-  const all = instances.filter((each) => isLocalIn(each, environment));
-  const others = all.filter((each) => !drained.has(registrationOf(each).id));
-  const counting = others.filter((each) => whyNotCounted(each) === null);
-  const uncounted = others.filter((each) => whyNotCounted(each) !== null);
+  const others = all
+    .filter((server) => !server.instances.some((each) => drained.has(registrationOf(each).id)))
+    .map(judged);
+  const counting = others.filter(({ why }) => why === null);
+  const uncounted = others.filter(({ why }) => why !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
-  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf).map(unpackRegistration)]
+  const named = [...firstCounting, ...firstUncounted].map(({ instance }) => registrationOf(instance));
+  const labels = [subject, ...named.map(unpackRegistration)]
     .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : instanceLabel(each)] as const)
     .filter(([id, label]) => id !== label && label.length <= maxLabelCharacters);
   return {
@@ -179,13 +187,42 @@ export function countOf(
     environment,
     min_up: minimum,
     instances: all.length,
-    counting: firstCounting.map((each) => registrationOf(each).id),
+    ...(all.length < local.length && { has_workers: true }),
+    counting: firstCounting.map(({ id }) => id),
     counting_total: counting.length,
     not_counting: firstUncounted.map(asUncounted),
     not_counting_total: uncounted.length,
     impossible: others.length < minimum,
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
+    ...(uncounted.some(({ why }) => why === 'replaced') && { retry_in: replacedRetrySeconds }),
   };
+}
+
+/** Whether the spellings of a name are one service in an environment, so that all instances count for one minimum. */
+function countTogether(listed: readonly AnyInstance[], environment: Environment, requested: number): boolean {
+  const local = listed.filter((each) => isLocalIn(each, environment));
+  const spellings = [...new Set(local.map(({ consul_name }) => consul_name))];
+  if (spellings.length !== 2) return false;
+  const groups = spellings.map((spelling) => {
+    const alike = local.filter(({ consul_name }) => consul_name === spelling);
+    return { spelling, minUp: minimumOf(alike, environment), size: serversOf(alike).length };
+  });
+  return areOneService(groups, requested);
+}
+
+/** The instance that stands for a server, and why the server does not count. */
+interface Judged {
+  readonly id: string;
+  readonly instance: AnyInstance;
+  readonly why: WhyNotCounted | null;
+}
+
+/** A server counts if one of its workers does. */
+function judged({ instances, isReplaced }: Server<AnyInstance>): Judged {
+  const best = instances
+    .map((instance) => ({ id: registrationOf(instance).id, instance, why: whyNotCounted(instance) }))
+    .reduce((one, other) => ((Number(!!one.why) - Number(!!other.why) || byId(one, other)) < 0 ? one : other));
+  return isReplaced && best.why === null ? { ...best, why: 'replaced' } : best;
 }
 
 function registrationOf(instance: AnyInstance): RegistrationHeader {
@@ -200,21 +237,23 @@ function isLocalIn(instance: AnyInstance, environment: Environment): boolean {
   return isLocal(instance) && environmentOf(instance) === environment;
 }
 
-function firstById(instances: readonly AnyInstance[]): AnyInstance[] {
-  const byId = (a: AnyInstance, b: AnyInstance): number => (registrationOf(a).id < registrationOf(b).id ? -1 : 1);
-  return [...instances].sort(byId).slice(0, maxNamedInstances);
+const byId = (one: Judged, other: Judged): number => (one.id < other.id ? -1 : 1);
+
+function firstById(servers: readonly Judged[]): Judged[] {
+  return servers.toSorted(byId).slice(0, maxNamedInstances);
 }
 
-function asUncounted(instance: AnyInstance): UncountedInstance {
-  const why = whyNotCounted(instance) ?? 'unknown';
+function asUncounted({ id, instance, why: known }: Judged): UncountedInstance {
+  const why = known ?? 'unknown';
   const sinceMs = 'registration' in instance ? beginOf(instance, why) : undefined;
   const since = sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() };
-  return { id: registrationOf(instance).id, why, ...since };
+  return { id, why, ...since };
 }
 
 function beginOf(instance: InstanceHeader, why: WhyNotCounted): number | undefined {
   const { registration, maintenance, checks, lastHeartbeatMs } = instance;
   if (why === 'draining') return maintenance?.drainedAtMs;
+  if (why === 'replaced') return undefined;
   if (checks) {
     const times = checks.filter(({ status }) => status === (why === 'unhealthy' ? 'critical' : why));
     return times.length > 0 ? Math.min(...times.map(({ sinceMs }) => sinceMs)) : undefined;

@@ -16,6 +16,7 @@ export function shortfallText(shortfall: Shortfall): string {
   const more = not_counting_total - named.length;
   return [
     `${service} needs ${needed}${place}, and ${remaining(shortfall)} would remain.`,
+    ...(shortfall.has_workers ? ['The workers of one server count as one instance.'] : []),
     ...named.map((each) => uncountedText(each, shortfall)),
     ...(more > 0 ? [`${more} more ${more === 1 ? 'instance does' : 'instances do'} not count.`] : []),
     ...(failing
@@ -52,6 +53,7 @@ function remaining(shortfall: Shortfall): string {
 }
 
 function uncountedText({ id, why, since }: UncountedInstance, shortfall: Shortfall): string {
+  if (why === 'replaced') return `${labelOf(id, shortfall)} has been silent since another instance took its address.`;
   return `${labelOf(id, shortfall)} ${why === 'warning' ? 'has a warning' : `is ${why}`}${sinceText(since)}.`;
 }
 

@@ -39,6 +39,8 @@ export interface StoredRun {
   readonly interruptedHoldMs?: number;
   /** True if other instances run at the same address, so that no other id inherits the drain. */
   readonly sharesAddress?: true;
+  /** The hash of the server whose workers all hold this run. It stays the same when the server returns as another one. */
+  readonly server?: string;
 }
 
 /** A run should renew itself this often. */

@@ -13,7 +13,7 @@ import type { DrainGuard, Registration } from '../../model/records.ts';
 import { runsLevel, spellingsLevel } from '../levels.ts';
 import { siteHashOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';
-import type { Now } from './turns.ts';
+import { type Now, unitAt } from './turns.ts';
 
 /**
  * The removal of an instance from a node. Unlike a tombstone, it outlasts the return of the instance, and so can show a
@@ -88,7 +88,7 @@ export function shortfallOfDepartures(
     const own = departures.filter((each) => each.id === id || (place !== undefined && each.place === place));
     for (const each of own) settled.add(each.id);
     const since = startOfCrashLoop(own, ({ lifeMs }) => lifeMs) ?? last;
-    const count = countOf(last, listed, ids, Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0));
+    const count = countOf(last, listed, ids, Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0), unitAt(now));
     const refusal = shortFailureOf(id, now.leaseMs - since.atLeaseMs, count, now.wallMs);
     if (refusal) return refusal;
     if (count.counting_total >= count.min_up) spared.add(need);

@@ -21,9 +21,9 @@ import { causesLevel, guardLevel, spellingsLevel } from '../levels.ts';
 import { shortfallOfDepartures } from './departures.ts';
 import type { InstanceDrains, Restarting } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
-import { heldBy, type Now, shortfallFor } from './turns.ts';
+import { heldBy, type Now, shortfallFor, unitAt } from './turns.ts';
 
-type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom'>;
+type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer'>;
 
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
@@ -51,10 +51,23 @@ export class Drains {
     const { name, id } = command;
     const decided = command.restart && this.#ofRun(command);
     if (decided) return decided;
+    const ids = command.draining === undefined ? [id] : this.#stored.idsOfServer(name, id);
     const isGuarding = begins(command) && featureLevel >= guardLevel;
-    const shortfall = isGuarding ? this.#shortfall(command, name, [id]) : null;
+    const shortfall = isGuarding ? this.#shortfall(command, name, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
-    return this.#write(command, reasonFor(command, shortfall));
+    return this.#writeAll(command, ids, reasonFor(command, shortfall));
+  }
+
+  /** Gives the drain of a command to all workers of a server. Only the named instance gets the weight. */
+  #writeAll(command: SetMaintenanceCommand, ids: readonly string[], reason: string | undefined): CommandResult {
+    let result: CommandResult = notListed;
+    let revision = 0;
+    for (const id of ids) {
+      const written = this.#write(id === command.id ? command : { ...command, id, weight: undefined }, reason);
+      if (written.type === 'maintenance') revision = Math.max(revision, written.revision);
+      if (id === command.id) result = written;
+    }
+    return result.type === 'maintenance' ? { ...result, revision } : result;
   }
 
   /** Returns the result of a restart's command if a run or a successor decides it. */
@@ -73,16 +86,18 @@ export class Drains {
     const held = subject.settings.run;
     if (held && isRival(held, command, this.#position))
       return refusalFor(heldBy(held, subject, this.#instancesOf(name), this.#position));
-    const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject) : null;
+    const ids = this.#stored.idsOfServer(name, subject.id);
+    const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
-    return this.#write({ ...command, id: subject.id }, reasonFor(command, shortfall));
+    return this.#writeAll({ ...command, id: subject.id }, ids, reasonFor(command, shortfall));
   }
 
-  #shortfallOfTakeover(guard: DrainGuard, subject: Restarting): Shortfall | null {
+  #shortfallOfTakeover(guard: DrainGuard, subject: Restarting, ids: readonly string[]): Shortfall | null {
     const { name, id, settings, removedAtMs } = subject;
     if (!needsNewTurn(settings, guard)) return null;
-    if (removedAtMs === undefined) return this.#shortfall(guard, name, [id]);
-    const count = countOf(subject, this.#instancesOf(name), [id], guard.min_up);
+    if (removedAtMs === undefined || ids.some((each) => this.#catalog.headerOf(name, each)))
+      return this.#shortfall(guard, name, ids);
+    const count = countOf(subject, this.#instancesOf(name), ids, guard.min_up, unitAt(this.#position));
     return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
   }
 

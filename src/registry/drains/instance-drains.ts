@@ -1,20 +1,21 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { hasPeerAtAddress, siteOfHeader } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
+import { apartFrom, serverOf, workersOf } from '../../model/drains/servers.ts';
 import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
-import { guardLevel, runsLevel } from '../levels.ts';
+import { guardLevel, runsLevel, serversLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import type { Departure } from './departures.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
-import { protectedRemainsOf, siteHashOf, withRemains } from './removed-drains.ts';
-import { cancelled, needsNewTurn, runAfter } from './runs.ts';
+import { protectedRemainsOf, shortHashOf, siteHashOf, withRemains } from './removed-drains.ts';
+import { cancelled, isOfSameServer, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
 /** A listed or removed instance whose drain a run holds. */
@@ -52,7 +53,7 @@ export class InstanceDrains {
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
     const scope = isOfNode ? 'node' : isApart ? 'hosted' : 'instance';
     const { stored: next, isChanged } = this.#after(command, previous.maintenance, scope);
-    const stored = command.run?.step === 'renew' ? next : this.#withSharing(previous, next);
+    const stored = command.run?.step === 'renew' ? next : this.#withServer(previous, this.#withSharing(previous, next));
     const { draining, weight } = stored ?? inService;
     if (isChanged) this.#store(previous, stored);
     // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
@@ -65,8 +66,45 @@ export class InstanceDrains {
     if (!stored?.run || stored.run.sharesAddress) return stored;
     const site = siteOfHeader(instance);
     const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.headers() ?? [])];
-    const isShared = hasPeerAtAddress(instance, listed.filter((each) => siteOfHeader(each) === site).map(instanceOf));
-    return isShared ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
+    const atSite = listed.filter((each) => siteOfHeader(each) === site).map(instanceOf);
+    const others = this.#isWorker(instance.registration) ? apartFrom(instance, atSite) : atSite;
+    return hasPeerAtAddress(instance, others) ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
+  }
+
+  /** The run remembers its server, because the tombstone of a worker does not. */
+  #withServer({ registration }: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
+    const server = stored?.run && !stored.run.server && this.#isWorker(registration) && serverOf(registration);
+    return server && stored?.run ? { ...stored, run: { ...stored.run, server: shortHashOf(server) } } : stored;
+  }
+
+  /** A source and a host agent decide about the drains of their instances one by one. */
+  #isWorker(registration: Registration): boolean {
+    if (this.#host.featureLevel < serversLevel || registration.source || registration.compat?.consul.hosted)
+      return false;
+    return serverOf(registration) !== undefined;
+  }
+
+  /** Returns the listed workers of the same server, without the id of `own`. */
+  #workersBeside(own: Registration): Instance[] {
+    if (!this.#isWorker(own)) return [];
+    return workersOf(own, [...(this.#catalog.service(own.name)?.headers() ?? [])])
+      .map(instanceOf)
+      .filter(({ registration }) => registration.id !== own.id && this.#isWorker(registration));
+  }
+
+  /**
+   * Returns `id`, and the ids that share its drain: the other workers of its server, also those that have left during a
+   * restart. A leader comes last, so that no worker is elected just before its own drain.
+   */
+  idsOfServer(name: string, id: string): string[] {
+    const listed = this.#catalog.find(name, id);
+    const run = listed ? listed.maintenance?.run : this.#tombstones.find(name, id)?.drain?.settings.run;
+    const ofRun = run?.server
+      ? this.restartingOf(name).filter(({ settings }) => isOfSameServer(run, settings.run))
+      : [];
+    const workers = listed ? this.#workersBeside(listed.registration).map(({ registration }) => registration) : [];
+    const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
+    return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
   }
 
   #after(
@@ -167,16 +205,46 @@ export class InstanceDrains {
     const own = before
       ? without(listed, 'successor')
       : withRemains(listed, tombstone, registration, leaseId, this.#host);
-    const predecessor = holdersOf(own).includes('restart') ? undefined : this.#restartingAt(registration);
-    if (!predecessor) return own;
-    this.#retire(predecessor);
-    return withDrain(own, drainAfterRemoval(predecessor.settings));
+    const workers = this.#workersToFollow(registration, own);
+    if (workers.length > 0) return this.#asWorker(registration, own, workers);
+    const predecessors = holdersOf(own).includes('restart') ? [] : this.#restartingAt(registration);
+    for (const each of predecessors) this.#retire(each);
+    return withDrain(own, drainAfterRemoval(predecessors[0]?.settings));
   }
 
-  #restartingAt(registration: Registration): Restarting | undefined {
-    const restarting = this.restartingOf(registration.name).filter(({ settings }) => !settings.run?.sharesAddress);
+  /** Returns the workers whose drain a new worker must follow. It searches the service only if there is any drain. */
+  #workersToFollow(registration: Registration, own: Instance['maintenance']): Instance[] {
+    const { name } = registration;
+    if (!this.#isWorker(registration)) return [];
+    if (!own?.draining && !this.#catalog.service(name)?.draining && this.restartingOf(name).length === 0) return [];
+    return this.#workersBeside(registration).filter(({ maintenance }) => !holdersOf(maintenance).includes('successor'));
+  }
+
+  /** A worker that joins a listed server drains exactly if that server does. */
+  #asWorker(
+    { name }: Registration,
+    own: Instance['maintenance'],
+    workers: readonly Instance[],
+  ): Instance['maintenance'] {
+    const drain = workers.find(({ maintenance }) => maintenance?.draining)?.maintenance;
+    if (!drain && holdersOf(own).includes('restart')) return own;
+    // The listed workers keep the run, so the workers that have left need not.
+    for (const each of this.restartingOf(name))
+      if (each.removedAtMs !== undefined && isOfSameServer(drain?.run, each.settings.run)) this.#retire(each);
+    return withDrain(own && heldOnlyBy(own, []), drain);
+  }
+
+  /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
+  #restartingAt(registration: Registration): Restarting[] {
+    const restarting = this.restartingOf(registration.name);
     const place = restarting.length > 0 ? siteHashOf(registration) : undefined;
-    return place === undefined ? undefined : restarting.find((each) => each.place === place);
+    const newest = place && restarting.find((each) => each.place === place && !each.settings.run?.sharesAddress);
+    if (!newest) return [];
+    const all = [
+      newest,
+      ...restarting.filter((each) => each !== newest && isOfSameServer(newest.settings.run, each.settings.run)),
+    ];
+    return all.some(({ settings }) => settings.run?.sharesAddress) ? [] : all;
   }
 
   /** A killed process stays listed as `up` for a while, and must not count beside its successor. */
@@ -197,7 +265,7 @@ export class InstanceDrains {
     const { registration, maintenance } = instance;
     if (hasProvedBoot(instance, this.#host)) this.#store(instance, without(maintenance, 'node-restart'));
     // An instance that outlives the restart has only shared its address with the supposed successor.
-    else if (holdersOf(maintenance).includes('successor') && !this.#restartingAt(registration))
+    else if (holdersOf(maintenance).includes('successor') && this.#restartingAt(registration).length === 0)
       this.#store(instance, without(maintenance, 'successor'));
   }
 

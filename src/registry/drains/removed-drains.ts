@@ -14,10 +14,13 @@ import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
 import { afterBoot } from './hosted-drains.ts';
 import type { Now } from './turns.ts';
 
-/** Identifies the site of an instance. It is a hash, because tombstones must stay small. */
+/** Tombstones must stay small, so they keep a hash in place of a user's text. */
+export const shortHashOf = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 12);
+
+/** Identifies the site of an instance. */
 export function siteHashOf(registration: Registration): string | undefined {
   const site = siteOf(registration);
-  return site && createHash('sha256').update(site).digest('base64url').slice(0, 12);
+  return site && shortHashOf(site);
 }
 
 /**

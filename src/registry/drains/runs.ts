@@ -77,7 +77,13 @@ export function runAfter(
     ...(tookOver && (!held?.id || held.needsRepair) && { needsRepair: true }),
     ...(held?.hasBooted && { interruptedHoldMs: held.holdMs }),
     ...(held?.sharesAddress && { sharesAddress: true }),
+    ...(held?.server && { server: held.server }),
   };
+}
+
+/** Whether two drains are parts of one run for the workers of a server. */
+export function isOfSameServer(one: StoredRun | undefined, other: StoredRun | undefined): boolean {
+  return one?.server !== undefined && one.server === other?.server && one.id === other.id;
 }
 
 /** Returns what remains of a run that has taken over a drain, and has then not started its command. */

@@ -1,6 +1,6 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `model/drains/guard.ts`. */
 
-import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
+import { type CountedUnit, countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
 import type { StoredRun } from '../../model/drains/runs.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
@@ -8,10 +8,13 @@ import { unpackRegistration } from '../../model/instance-header.ts';
 import type { Stamp } from '../../model/machine.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
-import { runsLevel } from '../levels.ts';
+import { runsLevel, serversLevel } from '../levels.ts';
 import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
+
+export const unitAt = ({ featureLevel }: Now): CountedUnit =>
+  featureLevel >= serversLevel ? 'servers' : 'registrations';
 
 /** @param listed all instances of one service */
 export function shortfallFor(
@@ -22,13 +25,13 @@ export function shortfallFor(
 ): Shortfall | null {
   const { min_up, restart } = guard;
   const instances = withoutLapsedTurns(listed, ids, guard, now);
-  const shortfall = shortfallOf(instances, ids, min_up);
+  const shortfall = shortfallOf(instances, ids, min_up, unitAt(now));
   if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   for (const instance of instances) {
     const { id } = instance.registration;
     if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
-    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up);
+    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now));
     const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
     if (refusal) return refusal;
   }
@@ -61,10 +64,10 @@ export function heldBy(
   rival: StoredRun,
   subject: Parameters<typeof countOf>[0],
   instances: readonly InstanceHeader[],
-  now: Stamp,
+  now: Now,
 ): Shortfall {
   const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
-  const count = countOf(subject, instances, [subject.id]);
+  const count = countOf(subject, instances, [subject.id], 0, unitAt(now));
   return { ...count, impossible: false, running, retry_in: secondsOf(rival.aliveUntilMs - now.leaseMs) };
 }
 

@@ -38,3 +38,28 @@ test.each([
   const ofNode = left.apply({ type: 'set-node-maintenance', node: 'h1', services, draining: true, restart: true });
   expect(ofNode.result.type === 'refused', 'the restart of the node that it has just left').toBe(isRefused);
 });
+
+test.each([
+  ['a service that moves to its native name', 14, 2, 1, '2', true],
+  ['a service that has moved halfway', 14, 2, 2, '2', true],
+  ['a moving service below the level', 13, 2, 1, '2', false],
+  ['a moving service without a spare instance', 14, 1, 1, '2', false],
+  ['a service with another minimum', 14, 2, 1, '1', false],
+  ['a service beside one that can drain by itself', 14, 3, 2, '2', false],
+])(
+  'two spellings count together for %s, at level %i with %i and %i instances',
+  (_title, level, old, moved, min_up, passes) => {
+    const machine = new DrainDriver(level);
+    for (let n = 0; n < old; n++) host(machine, `old${n}`, { Name: 'order_service', Port: 80, Meta: { min_up: '2' } });
+    const ids = Array.from({ length: moved }, (_, n) =>
+      host(machine, `new${n}`, { Name: 'order-service', Port: 80, Meta: { min_up } }),
+    );
+    const { result } = machine.apply({
+      type: 'set-maintenance',
+      name: 'order-service',
+      id: ids[0] ?? '',
+      draining: true,
+    });
+    expect(result.type).toBe(passes ? 'maintenance' : 'refused');
+  },
+);

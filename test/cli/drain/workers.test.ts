@@ -1,0 +1,93 @@
+/** The restart of a server with workers, against a real registry. */
+
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { TooEarly } from '../../../src/cli/drain/held-back.ts';
+import { InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
+import { findHeir } from '../../../src/cli/drain/succession.ts';
+import { ManifestClient } from '../../../src/client/index.ts';
+import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { ManualTime } from '../../agent/services/manual-time.ts';
+
+const name = 'shop';
+let registry: TestRegistry;
+let client: ManifestClient;
+
+beforeEach(async () => {
+  registry = await startTestRegistry();
+  client = new ManifestClient(registry.url);
+  for (const id of ['a1', 'a2']) await start(id, 1, 'a');
+  await start('b1', 2, 'b');
+  await beat('a1', 'a2', 'b1');
+});
+afterEach(async () => {
+  client.close();
+  await registry.close();
+});
+
+async function nextMillisecond(): Promise<void> {
+  const nowMs = Date.now();
+  await vi.waitUntil(() => Date.now() > nowMs, { interval: 1 });
+}
+
+async function start(id: string, host: number, manifest_server?: string): Promise<void> {
+  await nextMillisecond();
+  const metadata = { min_up: 1, ...(manifest_server && { manifest_server }) };
+  await client.register({ name, id, version: '1.0.0', interfaces: { REST: `http://192.0.2.${host}:80` }, metadata });
+}
+
+async function beat(...ids: string[]): Promise<void> {
+  await nextMillisecond();
+  for (const id of ids) await client.heartbeat({ name, id });
+}
+
+const stop = (id: string) => client.deregister({ name, id });
+const draining = async () =>
+  (await client.getInstances(name)).flatMap(({ id, draining }) => (draining ? id : [])).sort();
+
+function targetOf(id: string, request = {}): InstanceTarget {
+  const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
+  const ports = { refuses: async () => false, answers: async () => false };
+  return new InstanceTarget({ name, id }, { ...context, ...ports, undoLine: () => '' });
+}
+
+it.each([
+  ['the same primary', 'a'],
+  ['a new primary', 'new'],
+])('only a new worker of %s proves the restart, whose end covers all workers', async (_title, server) => {
+  const target = targetOf('a1');
+  await target.drain();
+  expect(await draining()).toEqual(['a1', 'a2']);
+  expect(await target.isNeeded()).toBe(false);
+  await target.confirmTurn();
+
+  await stop('a1');
+  expect(await target.obstacle()).toBe('shop/a1 is not registered');
+  await beat('a2');
+  expect(await target.obstacle()).toBe('shop/a1 is not registered');
+  await stop('a2');
+  for (const id of ['a3', 'a4']) await start(id, 1, server);
+  expect(await target.obstacle()).toBe('shop/a4 has yet to send new heartbeats');
+  await beat('a4');
+  expect(await target.obstacle()).toBeNull();
+  expect(await draining()).toEqual(['a3', 'a4']);
+  await target.finish();
+  expect(await draining()).toEqual([]);
+});
+
+it('the id of a worker that has left still names its server, also for the undo', async () => {
+  await stop('a2');
+  const target = targetOf('a2');
+  expect(await target.drain()).toBe('draining');
+  expect(await draining()).toEqual(['a1']);
+  await target.run.abandon(true);
+  expect(await findHeir(client, { name, id: 'a2' })).toEqual({ name, id: 'a1' });
+});
+
+it('a restart waits, also without --wait, for the heartbeat that shows an instance to be a peer', async () => {
+  await start('peer', 2);
+  const target = targetOf('a1', { min_up: 2 });
+  await expect(target.drain()).rejects.toThrow(TooEarly);
+  await beat('b1');
+  expect(await target.drain()).toBe('draining');
+  await target.finish();
+});
