@@ -105,13 +105,14 @@ export class MemoryNetwork {
     }
   }
 
-  deliver(sender: Station, to: NodeId, message: PeerMessage): void {
+  /** Returns false if the sender can tell that the message is lost. A cut link swallows it, as a firewall does. */
+  deliver(sender: Station, to: NodeId, message: PeerMessage): boolean {
     const { address: from, identity, protocolVersion } = sender;
     const receiver = this.#stations.get(to);
     const link = this.#links.get(from, to);
     if (!receiver || !isConnected(sender, to) || link.isCut) {
       this.#reportLoss(sender, to);
-      return;
+      return link.isCut;
     }
 
     const bytes = encodeBatch({ sender: identity, to, protocolVersion, messages: [message] });
@@ -121,7 +122,7 @@ export class MemoryNetwork {
     const isFull = traffic.messages >= maxMessages || traffic.bytes + bytes.length > maxBytes;
     if (isFull && traffic.messages > 0) {
       this.#reportLoss(sender, to);
-      return;
+      return false;
     }
 
     for (const delayMs of this.fate(from, to, message)) {
@@ -133,6 +134,7 @@ export class MemoryNetwork {
         this.#arrive(sender, receiver, bytes);
       });
     }
+    return true;
   }
 
   bytesUnderWay(from: NodeId, to: NodeId, lane?: PeerLane): number {
@@ -229,8 +231,8 @@ class MemoryTransport implements Transport {
     this.#station?.peers?.delete(peer);
   }
 
-  send(to: NodeId, message: PeerMessage): void {
-    if (this.#station) this.#network.deliver(this.#station, to, message);
+  send(to: NodeId, message: PeerMessage): boolean {
+    return this.#station !== null && this.#network.deliver(this.#station, to, message);
   }
 
   queuedBytes(to: NodeId, lane?: PeerLane): number {

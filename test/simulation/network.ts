@@ -279,10 +279,10 @@ class ProcessTransport implements Transport {
     this.#inner.disconnect(peer);
   }
 
-  send(to: NodeId, message: PeerMessage): void {
-    if (!this.#process.act()) return;
+  send(to: NodeId, message: PeerMessage): boolean {
+    if (!this.#process.act()) return false;
     this.#sent(to, message);
-    this.#inner.send(to, message);
+    return this.#inner.send(to, message);
   }
 
   queuedBytes(to: NodeId, lane?: PeerLane): number {

@@ -53,7 +53,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
       it('messages that may wait, in their order and also without a next one', async () => {
         const { a, b } = await pair();
         for (const number of upTo(3)) {
-          a.transport.send('b', numbered(number), number !== 1);
+          expect(a.transport.send('b', numbered(number), number !== 1)).toBe(true);
           await new Promise(setImmediate);
         }
         await eventually('all of them', () => b.heard.received.length === 3);
@@ -96,7 +96,8 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         const b = await members.start('b');
         await connected(a, 'b', b);
 
-        for (const number of upTo(100)) a.transport.send('b', numbered(number));
+        const accepted = upTo(100).filter((number) => a.transport.send('b', numbered(number)));
+        expect(accepted).toStrictEqual(upTo(10));
         expect(a.heard.unreachablePeers).toStrictEqual([]);
         await eventually('the report', () => a.heard.unreachablePeers.length > 0);
         await eventually('the ten that fit', () => b.heard.received.length >= 10);
@@ -140,8 +141,8 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
     describe('a peer', () => {
       it('that does not run, or that nobody knows, is reported as unreachable', async () => {
         const a = await members.start('a');
-        a.transport.send('b', numbered(1));
-        a.transport.send('nobody', numbered(2));
+        expect(a.transport.send('b', numbered(1))).toBe(false);
+        expect(a.transport.send('nobody', numbered(2))).toBe(false);
         expect(a.heard.unreachablePeers).toStrictEqual([]);
         await eventually('both reports', () => a.heard.unreachablePeers.length === 2);
         expect(a.heard.unreachablePeers.toSorted()).toStrictEqual(['b', 'nobody']);

@@ -140,10 +140,11 @@ export class GrpcTransport implements Transport {
     this.#connections.set(peer, { exchange: open('exchange'), snapshots: open('snapshots') });
   }
 
-  send(to: NodeId, message: PeerMessage, mayWait = false): void {
+  send(to: NodeId, message: PeerMessage, mayWait = false): boolean {
     const connections = this.#connections.get(to);
-    if (connections) connections[laneOf(message)].send(message, mayWait);
-    else this.#reportUnreachable(to);
+    if (connections) return connections[laneOf(message)].send(message, mayWait);
+    this.#reportUnreachable(to);
+    return false;
   }
 
   queuedBytes(to: NodeId, lane?: PeerLane): number {

@@ -121,22 +121,26 @@ export class PeerConnection {
     this.#problem = { ...problem, sinceMs: this.#problem?.sinceMs ?? performance.now() };
   }
 
-  /** @param mayWait lets the message wait up to `lingerMs`, so that it can share a batch with the next message */
-  send(message: PeerMessage, mayWait = false): void {
-    if (this.#state.kind === 'closed') return;
+  /**
+   * @param mayWait lets the message wait up to `lingerMs`, so that it can share a batch with the next message
+   * @returns whether the message was queued
+   */
+  send(message: PeerMessage, mayWait = false): boolean {
+    if (this.#state.kind === 'closed') return false;
     // Messages are not queued while the stream is down. The Raft core decides later what the peer still needs.
     if (this.#state.kind !== 'open' || !this.#queue.push(message)) {
       this.#events.unreachable();
-      return;
+      return false;
     }
     if (mayWait) this.#linger ??= setTimeout(() => this.#flush(), lingerMs).unref();
-    if (mayWait || this.#flushScheduled) return;
+    if (mayWait || this.#flushScheduled) return true;
     this.#flushScheduled = true;
     // The flush waits for a microtask, so that all messages of one synchronous step travel in the same batch.
     queueMicrotask(() => {
       this.#flushScheduled = false;
       this.#flush();
     });
+    return true;
   }
 
   /** Sends the queued messages for at most `graceMs`, and closes the connection. No more events are reported. */
