@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { createWriteStream, readFileSync } from 'node:fs';
+import { keepDebuggerClosed } from '../base/runtime/no-debugger.ts';
 import { runCommandLine } from './program.ts';
 import { printWarnings, wantsColour } from './terminal/command-io.ts';
 import { exitCodes } from './terminal/exit-codes.ts';
@@ -7,6 +8,8 @@ import { withManualNotes } from './terminal/manual-notes.ts';
 import { watchOutputReader } from './terminal/output-reader.ts';
 import { makePrivate } from './terminal/private-output.ts';
 import { tuneFetchForCommands } from './tune-fetch.ts';
+
+keepDebuggerClosed();
 
 const standardInput = 0;
 

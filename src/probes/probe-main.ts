@@ -1,7 +1,10 @@
+import { keepDebuggerClosed } from '../base/runtime/no-debugger.ts';
 import { type Jobs, type ProbeOutcome, signOfLifeMs } from './probe-messages.ts';
 import { Prober } from './prober.ts';
 
 /** This file is the program that `ProbeProcess` starts. Its argument has the networks of the target rule, in JSON. */
+
+keepDebuggerClosed();
 
 /** The process gathers results for this long and sends them together, so that it wakes the member less often. */
 const gatherMs = 100;

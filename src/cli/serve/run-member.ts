@@ -42,9 +42,6 @@ export async function runMember(
   const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
   const notifyStarted = takeStartNotifier(logger);
   const signals = watchStopSignals();
-  // Log rotation sends SIGUSR1. Without a handler, Node would start its debugger, through which every local user could read
-  // the secrets.
-  process.on('SIGUSR1', () => {});
   logger.info({ version, pid: process.pid, options: describeOptions(options) }, 'starting');
   for (const warning of warningsOf(options)) logger.warn(warning);
 
