@@ -23,7 +23,7 @@ export function inNetworks(networks: readonly string[]): (address: string) => bo
   // Each family has its own list, because in a shared list `::/0` would include all of IPv4.
   const lists = { ipv4: new BlockList(), ipv6: new BlockList() };
   for (const network of networks) {
-    const [address = '', prefix] = network.split('/');
+    const [address = '', prefix] = plainNetwork(network).split('/');
     const family = familyOf(address);
     if (prefix === undefined) lists[family].addAddress(address, family);
     else lists[family].addSubnet(address, Number(prefix), family);
@@ -33,6 +33,13 @@ export function inNetworks(networks: readonly string[]): (address: string) => bo
     const address = plainAddress(given);
     return isIP(address) !== 0 && lists[familyOf(address)].check(address, familyOf(address));
   });
+}
+
+/** Addresses are checked in their plain form, so a network of IPv4-mapped addresses must become an IPv4 network too. */
+function plainNetwork(network: string): string {
+  const [address = '', prefix = '128'] = network.split('/');
+  const plain = plainAddress(address);
+  return familyOf(plain) !== familyOf(address) && Number(prefix) >= 96 ? `${plain}/${Number(prefix) - 96}` : network;
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

@@ -2,6 +2,7 @@ import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
 import { parseJsonText, repeatedKey } from '../base/text/json-text.ts';
 import { pastedIn, yamlMistakeIn } from '../base/text/yaml-mistakes.ts';
 import { keepTypedDigits } from '../base/text/yaml-numbers.ts';
+import { replacedFieldIn } from './replaced-fields.ts';
 
 const notAnObject =
   'the file must contain a JSON object, such as {"rest-port": 8500}, or YAML, such as rest-port: 8500';
@@ -15,6 +16,8 @@ export function parseConfig(text: string, file: string, warn: (problem: string) 
   const isJson = /^\s*[{[/]/.test(text) ? !/\.ya?ml$/i.test(file) : /\.json$/i.test(file) && !/^[\w-]+:\s/m.test(text);
   const content = isJson ? parseJson(text, warn) : parseYaml(text, warn);
   if (typeof content !== 'object' || content === null || Array.isArray(content)) throw new Error(notAnObject);
+  const replaced = replacedFieldIn(text);
+  if (replaced !== null) throw new Error(replaced);
   return { ...content };
 }
 
@@ -48,7 +51,7 @@ function parseYaml(text: string, warn: (problem: string) => void): unknown {
     const name = String(key.value);
     if (values.has(name)) warn(repeatedKey(name, text, key.range[0]));
     const node = isAlias(value) ? value.resolve(document) : value;
-    values.set(name, isScalar(node) ? (node.value === null ? null : node.source) : (node ?? null));
+    values.set(name, isScalar(node) ? (node.value === null ? null : node.source) : (node?.toJS(document) ?? null));
   }
   return Object.fromEntries(values);
 }

@@ -2,6 +2,7 @@ import { nearestName } from '../base/text/nearest-name.ts';
 import { parseConfig } from './config-file.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
 import type { FileUse } from './owner-rights.ts';
+import { replacedFieldIn } from './replaced-fields.ts';
 import { readGuardedFile } from './saved-file.ts';
 import { looksLikeSecret } from './secret-files.ts';
 
@@ -39,9 +40,8 @@ export function gatherOptions(
     if (text !== undefined) given.set(name, { form: 'flag', text: text.trim() });
   }
   for (const [name, option] of given) {
-    // Node.js replaces the bytes of arguments and variables that are not UTF-8.
-    if (option.form === 'file' || !option.text.includes('\uFFFD')) continue;
-    problems.push(`${asWritten(name, option)}: is not valid UTF-8; save the script or file that sets it as UTF-8`);
+    const problem = problemOfText(name, option);
+    if (problem !== null) problems.push(`${asWritten(name, option)}: ${problem}`);
   }
   // `--auth-token "$TOKEN"` with a variable that is not set must not let anybody write.
   for (const name of ['auth-token', 'auth-token-file']) {
@@ -49,6 +49,13 @@ export function gatherOptions(
     problems.push(`--${name} "": must not be empty; omit the option to allow writes without a token`);
   }
   return given;
+}
+
+function problemOfText(name: string, { form, text }: GivenOption): string | null {
+  // Node.js replaces the bytes of arguments and variables that are not UTF-8.
+  if (form !== 'file' && text.includes('\uFFFD'))
+    return 'is not valid UTF-8; save the script or file that sets it as UTF-8';
+  return specByName.get(name)?.placeholder === 'JSON' ? replacedFieldIn(text) : null;
 }
 
 /** Returns the configuration file that an option comes from, if any. */

@@ -1,6 +1,7 @@
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Option } from 'commander';
+import { warnFirst } from '../../client/calls/warnings.ts';
 import type { OptionSources } from '../../config/given-options.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
 import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../config/options.ts';
@@ -15,14 +16,23 @@ export interface ServeFlags {
 }
 
 /**
- * Creates the command-line flag for an option of a member. The flag has no parser, because the schema in `optionTable`
- * validates its value, as it does for variables and the configuration file.
+ * Creates the command-line flag for an option of a member. The flag keeps its value as text, because the schema in
+ * `optionTable` validates the value, as it does for variables and the configuration file.
  */
 export function flagOf({ name, placeholder, description, fallback }: OptionSpec): Option {
   const standard = fallback === '' ? '' : `; default ${fallback}`;
   const isSwitch = placeholder === 'true|false';
   const value = isSwitch ? `[${placeholder}]` : `<${placeholder}>`;
-  return new Option(`--${name} ${value}`, `${description}${standard} [${variableOf(name)}]`);
+  const option = new Option(`--${name} ${value}`, `${description}${standard} [${variableOf(name)}]`);
+  const isList = placeholder === 'JSON' || placeholder.endsWith(',…');
+  if (!isList) return option;
+  return option.argParser((text: string, earlier: string | undefined) => {
+    if (earlier !== undefined && earlier !== text) {
+      const warning = `--${name} is given twice, and only the last list counts; put all entries into one list`;
+      warnFirst(warning, 'ManifestSettingsWarning');
+    }
+    return text;
+  });
 }
 
 /** The values of the flags that the user gave, by the name of the option. */
