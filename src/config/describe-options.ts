@@ -6,6 +6,7 @@ import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';
 import { renderPeers } from './peers.ts';
+import { idleFieldsOf } from './security/idle-fields.ts';
 import { anonymousOf, schemeOf } from './security.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
@@ -39,7 +40,7 @@ export function warningsOf(
   heapBytes = heapLimitBytes,
 ): string[] {
   const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
-  const warnings = [...(options.inputWarnings ?? [])];
+  const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(JSON.parse(options.jwtIssuers || '[]'))];
   for (const [name, address] of Object.entries({
     'rest-address': options.restAddress,
     'grpc-address': options.grpcAddress,

@@ -12,6 +12,7 @@ import {
   placeholdersIn,
   problemOf,
 } from './jwt-claims.ts';
+import { hasAmbiguousKeys } from './key-sources.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
@@ -44,7 +45,7 @@ const template = (schema: z.ZodType, message: string) =>
 const fields = z.strictObject({
   issuer: z.string().min(1),
   audience: z.string().min(1),
-  /** A URL or a file with a JWK set. By default, the issuer's OpenID configuration names it. */
+  /** A URL or a file with a JWK set. `keySourceOf` knows the default. */
   keys: z.string().min(1).optional(),
   /** Members use `ca-file` and `token-file` when they request the keys. */
   'ca-file': z.string().min(1).optional(),
@@ -158,10 +159,18 @@ function withAudience(rule: unknown): unknown {
   return isMap(rule) && typeof rule['client-id'] === 'string' ? { audience: rule['client-id'], ...rule } : rule;
 }
 
+const issuers = z.array(z.preprocess(withAudience, issuer)).superRefine((rules, context) => {
+  for (const [index, rule] of rules.entries()) {
+    if (!hasAmbiguousKeys(rule, rules)) continue;
+    const message = 'earlier rules of this issuer name different keys, so name the keys that this rule accepts';
+    context.addIssue({ code: 'custom', path: [index, 'keys'], message });
+  }
+});
+
 /** The value stays JSON text in a normal form, so that members can compare it and pass it on. An empty text means no issuers. */
 export const jwtIssuers = z.string().transform((text, context) => {
   if (text === '') return '';
-  const { data, error } = z.array(z.preprocess(withAudience, issuer)).safeParse(parseJson(text));
+  const { data, error } = issuers.safeParse(parseJson(text));
   if (data) return data.length === 0 ? '' : JSON.stringify(data);
   for (const { path, message } of error.issues) {
     const [index, ...field] = path;

@@ -249,8 +249,8 @@ const describe = {
     `${count === 1 ? 'A token that is in use expires' : `${count} tokens that are in use expire soon, the first`} at ${at}. ${replaceTokens}`,
   'tokens-expired': (_, count: number, at: string) =>
     `${count === 1 ? 'A token expired while it was in use,' : `${count} tokens expired while they were in use, the first`} at ${at}. ${replaceTokens}`,
-  'issuer-keys-outdated': ([id], issuers: Ids) =>
-    `${id} cannot renew its keys of ${names(issuers)}, so it will refuse JWTs that are signed with a new key. Read the reason in the member's log, and correct its --jwt-issuers.`,
+  'issuer-keys-outdated': ([id], issuers: Ids, isDown = false) =>
+    `${id} cannot renew its keys of ${names(issuers)}, so it will refuse JWTs that are signed with a new key. Read the reason in the member's log, and ${isDown ? 'check the issuer and the connection to it' : 'correct its --jwt-issuers'}.`,
   'issuer-without-secret': ([id], issuers: Ids) =>
     `${id} cannot read the client-secret-file for ${names(issuers)}, so nobody can sign in through this member. Put the file at the path that its --jwt-issuers names.`,
   'issuer-without-keys': ([id], issuers: Ids) =>

@@ -8,7 +8,8 @@ import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { readText } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
-import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import { isSafeUrl, isUrl } from '../../config/security/jwt-issuers.ts';
+import type { KeySource } from '../../config/security/key-sources.ts';
 import type { IssuerState } from '../../model/access/issuers.ts';
 import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
 import { parseJsonMap, parseSigningKeys } from './key-set.ts';
@@ -20,13 +21,15 @@ const leastPauseMs = 1_000;
 
 const fetchMs = 3_000;
 
-/** The public keys of one issuer. The last known keys stay valid while the issuer is down, even across a restart. */
+/** One set of public keys. The last known keys stay valid while the issuer is down, even across a restart. */
 export class IssuerKeys {
   /** The keys are `null` until they have been read once. */
   keys: LocalJWKSet | null = null;
   /** Whether the issuer was unreachable at the last request for its keys. */
   isDown = false;
-  readonly #issuer: JwtIssuer;
+  /** How often the keys have changed. */
+  changes = 0;
+  readonly #issuer: KeySource;
   readonly #copyFile: string | null;
   readonly #logger: Logger;
   readonly #closing = new AbortController();
@@ -40,7 +43,7 @@ export class IssuerKeys {
   #pause = Promise.resolve();
 
   /** @param secretFiles the client secrets for this issuer, which are checked with each renewal of the keys */
-  constructor(issuer: JwtIssuer, copyFile: string | null, logger: Logger, secretFiles: readonly string[] = []) {
+  constructor(issuer: KeySource, copyFile: string | null, logger: Logger, secretFiles: readonly string[] = []) {
     this.#secretFiles = secretFiles;
     this.#issuer = issuer;
     this.#copyFile = copyFile;
@@ -132,6 +135,7 @@ export class IssuerKeys {
   #use(text: string): void {
     const keys = parseSigningKeys(text, this.#issuer.issuer);
     this.keys = createLocalJWKSet({ keys });
+    this.changes++;
     this.#text = text;
     this.#published = new Set(keys.map(numberOf));
   }

@@ -8,7 +8,7 @@ import { invalid } from './jwt-verification.ts';
 
 const quoted = (value: unknown, most = 200): string => shortLine(JSON.stringify(value), most);
 
-/** @param rules the rules of the token's issuer */
+/** @param rules the rules whose keys have signed the token */
 export function wrongAudience(rules: readonly JwtIssuer[], claims: JWTPayload): RegistryError {
   const { aud = [] } = claims;
   if (!rules.some((rule) => [aud].flat().some((audience) => audience === rule['client-id']))) {

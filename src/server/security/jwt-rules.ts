@@ -7,6 +7,7 @@ import {
   type ClaimPatterns,
   expressionOf,
   isMap,
+  literalOf,
   maxClaimCharacters,
   placeholder,
   placeholdersIn,
@@ -29,6 +30,9 @@ export const requesterClaims = ['azp', 'client_id', 'appid'] as const;
 
 /** The history and the audit use these names for callers without a JWT. */
 const reservedNames = new RegExp(`^\\s*(${identityKinds.join('|')}|member|unknown token)(\\s|$)`);
+
+/** These claims list their values with spaces between them (RFC 8693, section 4.2). Entra ID uses `scp`. */
+const scopeClaims = ['scope', 'scp'] as const;
 
 /** The text that each placeholder has captured in one match. */
 type Captures = Readonly<Record<string, string>>;
@@ -56,7 +60,7 @@ export function exceedsLifetime({ 'max-lifetime-seconds': most }: JwtIssuer, { i
 
 /** Returns the rule with its placeholders filled in, or `null` if the claims do not match it. */
 export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
-  const matches = matchesOf(rule.claims, claims);
+  const matches = matchesOf(rule.claims, withSingleScopes(rule, claims));
   if (matches.length === 0) return null;
   const filled = (patterns: readonly string[] = []) => {
     const texts = matches.flatMap((parts) =>
@@ -79,7 +83,7 @@ export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
 /** Returns the names of the claims that keep a rule from matching. */
 export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
   const differing = Object.entries(rule.claims).flatMap(([name, pattern]) =>
-    matchesOf({ [name]: pattern }, claims).length === 0 ? name : [],
+    matchesOf({ [name]: pattern }, withSingleScopes(rule, claims)).length === 0 ? name : [],
   );
   if (differing.length > 0 || applied(rule, claims)) return differing;
   // All claims match, but those with the placeholders of `node` do not yield exactly one name.
@@ -123,11 +127,13 @@ function unionOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'gr
     ...(write_keys.length > 0 && { write_keys }),
     ...(sources.length > 0 && { sources }),
   };
-  if (rights.admin || !grants.some(({ environments }) => environments)) return rights;
-  const environments = [...new Set(grants.flatMap((grant) => grant.environments ?? []))];
+  // A caller without `write` can still remove the instances of its sources, which `environments` limits too.
+  const changing = grants.length > 0 ? grants : rules.filter((rule) => rule.sources?.length);
+  if (rights.admin || !changing.some(({ environments }) => environments)) return rights;
+  const environments = [...new Set(changing.flatMap((each) => each.environments ?? []))];
   return {
     ...rights,
-    ...(grants.every((grant) => grant.environments) && { environments }),
+    ...(changing.every((each) => each.environments) && { environments }),
     ...(grants.length > 1 && { grants }),
   };
 }
@@ -161,6 +167,23 @@ export function claimAt(claims: unknown, path: string): unknown {
     if (Object.hasOwn(claims, key)) return claimAt(claims[key], path.slice(dot + 1));
   }
   return undefined;
+}
+
+/**
+ * Lets an exact value of the rule match one scope of a list. A pattern with `*` or a placeholder sees only the whole text,
+ * because `{name}` would otherwise give a service for every scope, such as `email`.
+ */
+function withSingleScopes(rule: JwtIssuer, claims: JWTPayload): JWTPayload {
+  const lists = scopeClaims.flatMap((name) => {
+    const text = claims[name];
+    if (typeof text !== 'string') return [];
+    return [[name, [text, ...text.split(' ').filter((scope) => isExactValueOf(rule.claims[name], scope))]]];
+  });
+  return { ...claims, ...Object.fromEntries(lists) };
+}
+
+function isExactValueOf(pattern: ClaimPattern | undefined, text: string): boolean {
+  return literalOf(text) === text && [pattern ?? []].flat().some((value) => String(value) === text);
 }
 
 /** Returns one entry for each way in which a value matches. A list matches through each of its elements. */

@@ -12,7 +12,12 @@ import { shortLine } from '../../base/text/printable.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { type IssuerKeys, numberOf } from './issuer-keys.ts';
 
-export interface Verified {
+export interface Accepted {
+  readonly claims: JWTPayload;
+  readonly signers: ReadonlyMap<IssuerKeys, Verified['key']>;
+}
+
+interface Verified {
   readonly claims: JWTPayload;
   /** The key that signed the claims, as `numberOf` returns it. */
   readonly key: string;
@@ -32,16 +37,32 @@ export function invalid(reason: string): RegistryError {
 }
 
 /**
- * Verifies the signature and the type of a token. If the key is unknown, the issuer is asked for its keys once more.
+ * Verifies the signature and the type of a token with each set of keys. If no set accepts the token, the sets that do not
+ * know its key are requested once more.
  * @throws RegistryError
  */
-export async function verifiedClaims(token: string, issuer: IssuerKeys): Promise<Verified> {
-  const known = issuer.keys && (await verifiedWith(issuer.keys, token));
-  if (known) return known;
-  await issuer.refresh();
-  const renewed = issuer.keys && (await verifiedWith(issuer.keys, token));
-  if (renewed) return renewed;
-  if (issuer.keys && !issuer.isDown) throw invalid('none of the keys of its issuer has signed it');
+export async function verifiedClaims(token: string, sets: readonly IssuerKeys[]): Promise<Accepted> {
+  const refusals: unknown[] = [];
+  const signers = new Map<IssuerKeys, string>();
+  const undecided = new Set(sets);
+  let claims: JWTPayload | undefined;
+  const verify = async (set: IssuerKeys) => {
+    try {
+      const verified = set.keys && (await verifiedWith(set.keys, token));
+      if (!verified) return;
+      claims = verified.claims;
+      signers.set(set, verified.key);
+    } catch (error) {
+      // Two sets can use one key id, so a refusal by one set says nothing about the others.
+      refusals.push(error);
+    }
+    undecided.delete(set);
+  };
+  await Promise.all(sets.map(verify));
+  if (!claims) await Promise.all([...undecided].map((set) => set.refresh().then(() => verify(set))));
+  if (claims) return { claims, signers };
+  if (refusals.length > 0) throw refusals[0];
+  if (sets.every(({ keys, isDown }) => keys && !isDown)) throw invalid('none of the keys of its issuer has signed it');
   const message = 'This member does not have the keys of the issuer of this token. Its log says why.';
   throw new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }

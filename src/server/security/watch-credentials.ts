@@ -19,18 +19,22 @@ export function watchCredentials(
   metrics: PrometheusMetrics,
 ): void {
   const issuersWhere = (isAffected: (state: IssuerState) => boolean | undefined) =>
-    (issuers?.states() ?? []).filter(isAffected).map(({ issuer }) => issuer);
+    (issuers?.states() ?? [])
+      .filter(isAffected)
+      .map(({ issuer, rule }) => (rule ? `${issuer} (rule ${rule})` : issuer));
   // An issuer has no problem until the first attempt to load its keys has ended.
   const issuersWithoutKeys = () => issuersWhere(({ hasKeys, problem }) => !hasKeys && problem !== null);
   cluster.credentialFindings = () => {
     const failing = issuersWithoutKeys();
-    // An issuer that is down needs no change of the settings, and its known keys keep working.
     const outdated = issuersWhere(({ hasKeys, isDown, problem }) => hasKeys && !isDown && problem !== null);
+    const down = issuersWhere(({ hasKeys, isDown }) => hasKeys && isDown);
     const withoutSecret = issuersWhere(({ lacksSecret }) => lacksSecret);
     return [
       ...certificateFindings(nodeId, expiringCertificate(tls?.chain() ?? [], Date.now())),
       ...(failing.length > 0 ? [finding('issuer-without-keys', [nodeId], failing)] : []),
       ...(outdated.length > 0 ? [finding('issuer-keys-outdated', [nodeId], outdated)] : []),
+      // This finding has no code of its own, because members of earlier releases would take it for a problem with data.
+      ...(down.length > 0 ? [finding('issuer-keys-outdated', [nodeId], down, true)] : []),
       ...(withoutSecret.length > 0 ? [finding('issuer-without-secret', [nodeId], withoutSecret)] : []),
     ];
   };

@@ -49,7 +49,7 @@ function clientOf(
   const scopes = [...new Set(['openid', ...(named.length > 0 ? named : defaultScopes)])];
   const files = {
     'client-secret-file': own.map((rule) => rule['client-secret-file']).find(Boolean),
-    'ca-file': ofIssuer.map((rule) => rule['ca-file']).find(Boolean),
+    'ca-file': [...own, ...ofIssuer].map((rule) => rule['ca-file']).find(Boolean),
   };
   const provider = { issuer, client_id, scopes, audiences: own.map((rule) => rule.audience) };
   return new OpenIdClient(provider, files, own, tokens, logger);

@@ -7,7 +7,7 @@ import { certificateGauges } from '../../../src/server/security/certificate-expi
 import { tlsFromFiles } from '../../../src/server/security/client-tls.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
-import { newKey, saved } from './jwt/issuer.ts';
+import { newKey, saved, served } from './jwt/issuer.ts';
 import { adminToken, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const dayMs = 86_400_000;
@@ -113,4 +113,22 @@ test('a member reports keys that it can no longer renew, and a client secret tha
   // A token with an unknown key makes the member read the keys again.
   await member.ask(await next.sign({ iss: rule.issuer }), 'GET', '/v1/whoami');
   expect(await findingsAt(member)).toMatchObject([{ code: 'issuer-keys-outdated' }, { code: 'issuer-without-secret' }]);
+});
+
+test('a member reports the keys of a rule for as long as their server is down', async () => {
+  const [key, unknown] = [await newKey('known'), await newKey('unknown')];
+  let response: object | number = { keys: [key.jwk] };
+  const rule = { issuer: 'https://issuer.test', audience: 'manifest', claims: { sub: 'someone' } };
+  const rules = [saved(response), await served(() => response)].map((keys) => ({ ...rule, keys }));
+  const member = await started({ 'jwt-issuers': JSON.stringify(rules) });
+  const findingsAfterRenewal = async () => {
+    await member.ask(await unknown.sign({ iss: rule.issuer }), 'GET', '/v1/whoami');
+    return findingsAt(member);
+  };
+  expect(await findingsAfterRenewal()).toEqual([]);
+  response = 503;
+  const message = expect.stringMatching(/issuer.test \(rule 2\), .* check the issuer and the connection/);
+  expect(await findingsAfterRenewal()).toMatchObject([{ code: 'issuer-keys-outdated', message }]);
+  response = { keys: [key.jwk] };
+  expect(await findingsAfterRenewal()).toEqual([]);
 });

@@ -47,16 +47,17 @@ export async function served(respond: (request: IncomingMessage) => object | num
 type Outcome = Partial<Identity> & { readonly refused?: string; readonly message?: string };
 
 /** Loads rules as a member does. */
-export function trusting(rules: readonly object[]) {
+export function trusting(rules: readonly object[], dataDir: string | null = null) {
   const workloads = new Workloads(
     JSON.parse(jwtIssuers.parse(JSON.stringify(rules))),
-    null,
+    dataDir,
     pino({ enabled: false }),
     () => null,
   );
   onTestFinished(() => workloads.close());
   return {
     state: () => workloads.states()[0],
+    states: () => workloads.states(),
     async identify(token: Promise<string>): Promise<Outcome> {
       try {
         return (await workloads.identify(await token)) ?? { refused: 'unknown issuer' };

@@ -33,6 +33,19 @@ test.each<[object, object, boolean]>([
   [{ groups: '*' }, { groups: {} }, false],
   [{ groups: '*' }, { groups: 'x'.repeat(501) }, false],
   [{ groups: ['ops', 'sre'] }, { groups: ['sre'] }, true],
+  [{ groups: 'ops' }, { groups: 'dev ops' }, false],
+  [{ scope: 'write' }, { scope: 'write' }, true],
+  [{ scope: 'write' }, { scope: 'email write profile' }, true],
+  [{ scope: 'write' }, { scope: 'email writers re-write' }, false],
+  [{ scope: 'write' }, { scope: `${'other '.repeat(100)}write` }, true],
+  [{ scope: ['read', 'write'] }, { scope: 'email write' }, true],
+  [{ scp: 'write' }, { scp: 'email write' }, true],
+  [{ scp: 'write' }, { scp: ['email', 'write'] }, true],
+  [{ scope: 'read write' }, { scope: 'read write' }, true],
+  [{ scope: 'read write' }, { scope: 'email write' }, false],
+  [{ scope: '*write*' }, { scope: 'email writers' }, true],
+  [{ scope: 'write-*' }, { scope: 'email write-a write-*' }, false],
+  [{ scope: '{name}' }, { scope: 'billing email' }, false],
   [{ id: 42 }, { id: 42 }, true],
   [{ id: 42 }, { id: '42' }, true],
   [{ id: '42' }, { id: 42 }, true],
@@ -255,4 +268,10 @@ test('a rule with a node limits the caller to that one node, whatever other rule
   expect(() => normalFormOf({ ...base, node: '{name}' })).toThrow('must be in one of the claims');
   expect(() => normalFormOf({ ...base, node: 'db-*' })).toThrow('the name of one node');
   expect(() => normalFormOf({ ...base, node: 'db-1', admin: true })).toThrow('reach beyond a node');
+});
+
+test('environments limit a rule that has sources, but no write', async () => {
+  const rule = { sources: ['prod-a'], environments: ['staging'] };
+  expect((await identify([rule])).environments).toEqual(['staging']);
+  expect((await identify([rule, { sources: ['prod-b'] }])).environments).toBeUndefined();
 });
