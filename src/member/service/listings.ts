@@ -37,8 +37,9 @@ function datacenterIn(scope: ListingScope): string | undefined {
 }
 
 /** Returns the services whose changes can change the listing of a service. */
-function servicesIn({ name, standIn }: ServiceScope): string[] {
-  return standIn === undefined ? [name] : [name, standIn];
+function servicesIn({ name, standIn, distinctName }: ServiceScope): string[] {
+  const other = standIn ?? distinctName;
+  return other === undefined ? [name] : [name, other];
 }
 
 /** The nearest region depends on the status of instances, so such a listing must follow changes of status too. */
@@ -114,7 +115,8 @@ export class Listings {
         ? this.#lastChangeOf(undefined, datacenterIn(scope))
         : this.#context.state.position.revision;
     const own = this.#lastChangeOf(scope.name, scope.datacenter);
-    return scope.standIn === undefined ? own : Math.max(own, this.#lastChangeOf(scope.standIn, scope.datacenter));
+    const other = scope.standIn ?? scope.distinctName;
+    return other === undefined ? own : Math.max(own, this.#lastChangeOf(other, scope.datacenter));
   }
 
   /** @param service is `undefined` for the registrations of all services */
@@ -137,7 +139,8 @@ export class Listings {
   }
 
   #respond<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
-    const subject = 'name' in scope ? `${scope.name} ${scope.standIn ?? ''}` : 'key' in scope ? scope.key : '';
+    const subject =
+      'name' in scope ? `${scope.name} ${scope.standIn ?? scope.distinctName ?? ''}` : 'key' in scope ? scope.key : '';
     const key = `${scope.of}\n${subject}\n${datacenterIn(scope) ?? ''}\n${view.key}`;
     const stalenessMs = this.#readiness.stalenessMs(options);
     const made = () => this.#made(key, scope, view);
@@ -180,10 +183,11 @@ export class Listings {
   }
 
   *#reading(scope: ServiceScope): Sliced<readonly Instance[]> {
-    const { name, standIn } = scope;
+    const { name, standIn, distinctName } = scope;
     const reading = (service: string) =>
       collecting(this.#catalogsOf(scope).map((each) => each.service(service)?.sorted() ?? []));
     const own = yield* reading(name);
+    if (distinctName !== undefined) return own.concat(yield* reading(distinctName));
     if (own.length > 0 || standIn === undefined) return own;
     return (yield* reading(standIn)).map((instance) => ({
       ...instance,
@@ -203,7 +207,10 @@ export class Listings {
 
   #sizeOf(scope: ListingScope): number {
     if ('key' in scope) return this.#context.state.catalog.checked.withConsulKey(scope.key).size;
-    const sizeIn = (each: ReadonlyCatalog) => (scope.of === 'service' ? each.service(scope.name) : each)?.size ?? 0;
+    const sizeIn = (each: ReadonlyCatalog) =>
+      scope.of === 'service'
+        ? (each.service(scope.name)?.size ?? 0) + (each.service(scope.distinctName ?? '')?.size ?? 0)
+        : each.size;
     return this.#catalogsOf(scope).reduce((sum, each) => sum + sizeIn(each), 0);
   }
 
