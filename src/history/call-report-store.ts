@@ -3,13 +3,17 @@ import {
   type CallingService,
   type CallReport,
   type CallReports,
+  callerShortages,
   callFailures,
   currentMs,
+  type FailingPeriod,
   hasMostlyFailed,
   isAlarming,
+  type PeriodKind,
   type StoredCallReport,
 } from '../model/causes/call-reports.ts';
 import type { Environment } from '../model/records.ts';
+import { FailingPeriods } from './failing-periods.ts';
 
 const keptMs = 3_600_000;
 const sweepEveryMs = 60_000;
@@ -37,14 +41,16 @@ export interface ReportSender {
 }
 
 /** A call report as members keep and exchange it. An empty text stands for an absent one. */
-export interface GossipedCallReport extends ReportSender, Omit<StoredCallReport, 'caller' | 'lease_id' | 'failure'> {
+export interface GossipedCallReport
+  extends ReportSender,
+    Omit<StoredCallReport, 'caller' | 'lease_id' | 'failure' | 'unsent' | 'shortage'> {
   readonly callerName: string;
   readonly callerId: string;
   readonly environment: string;
   readonly leaseId: number;
   readonly failure: string;
-  /** When the latest report arrived. It is after `atMs` if that report had no failure, and the last failure was kept. */
-  readonly reportedMs: number;
+  readonly unsent?: number;
+  readonly shortage?: string;
 }
 
 const changingFields = [
@@ -55,6 +61,8 @@ const changingFields = [
   'calls',
   'failures',
   'failure',
+  'unsent',
+  'shortage',
   'atMs',
   'sinceMs',
   'reportedMs',
@@ -75,6 +83,7 @@ export class CallReportStore implements CallReports {
   readonly #byCaller: Index = new Map();
   /** The rank of each call report that this member has yet to send, with the longest waiting first. */
   readonly #gossip = new Map<GossipedCallReport, number>();
+  readonly #periods = new FailingPeriods();
   #sweptMs = 0;
 
   services(): Iterable<string> {
@@ -83,6 +92,10 @@ export class CallReportStore implements CallReports {
 
   about(service: string): readonly StoredCallReport[] {
     return Array.from(this.#byService.get(service) ?? [], toStoredReport);
+  }
+
+  periodsOf(service: string, kind: PeriodKind): readonly FailingPeriod[] {
+    return this.#periods.of(service, kind);
   }
 
   from({ name, id, environment }: CallingService): readonly StoredCallReport[] {
@@ -95,7 +108,7 @@ export class CallReportStore implements CallReports {
   add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: ReportSender): void {
     const { client = address, sender = '' } = reporter ?? {};
     const { name: callerName, id: callerId, environment = '' } = caller;
-    for (const { name, id, lease_id: leaseId, calls, failures, failure = '' } of instances) {
+    for (const { name, id, lease_id: leaseId, calls, failures, failure = '', unsent = 0, shortage = '' } of instances) {
       const given = {
         callerName,
         callerId,
@@ -109,6 +122,8 @@ export class CallReportStore implements CallReports {
         calls,
         failures,
         failure,
+        unsent,
+        shortage,
         atMs: nowMs,
         sinceMs: nowMs,
         reportedMs: nowMs,
@@ -165,6 +180,7 @@ export class CallReportStore implements CallReports {
   /** Changes a known call report in place. Thousands of new long-lived objects would make V8 enlarge its heap. */
   #put(key: string, given: GossipedCallReport): GossipedCallReport {
     const known = this.#all.get(key);
+    if (given.failures > 0 && given.atMs > (known?.atMs ?? -1)) this.#periods.note(toStoredReport(given));
     if (known) {
       for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
       return known;
@@ -186,7 +202,9 @@ export class CallReportStore implements CallReports {
   #tidy(nowMs: number): void {
     if (Math.abs(nowMs - this.#sweptMs) >= sweepEveryMs) {
       this.#sweptMs = nowMs;
-      for (const each of this.#all.values()) if (nowMs - each.atMs >= keptMs) this.#drop(each);
+      for (const each of this.#all.values())
+        if (nowMs - (each.unsent ? each.reportedMs : each.atMs) >= keptMs) this.#drop(each);
+      this.#periods.forgetBefore(nowMs - keptMs);
     }
     if (this.#all.size <= maxReports) return;
     // The longest current failures stay, because an alarm needs the previous report. Of the rest, the latest stay.
@@ -215,8 +233,9 @@ function isFailing(callReport: GossipedCallReport): boolean {
 /** Joins two call reports of one caller about one instance. Different members may have received them. */
 function joined(earlier: GossipedCallReport, later: GossipedCallReport): GossipedCallReport {
   // The last failure stays as a fact. It raises no alarm, because it no longer counts as repeated.
+  const { reportedMs, unsent = 0, shortage = '' } = later;
   if (later.failures === 0 && earlier.failures > 0)
-    return { ...earlier, sinceMs: earlier.atMs, reportedMs: later.reportedMs };
+    return { ...earlier, sinceMs: earlier.atMs, reportedMs, unsent, shortage };
   const isSuccessive = earlier.leaseId === later.leaseId && later.sinceMs - earlier.atMs < currentMs;
   const continues = isSuccessive && isFailing(earlier) && isFailing(later) && earlier.sinceMs < later.sinceMs;
   return continues ? { ...later, sinceMs: earlier.sinceMs } : later;
@@ -225,7 +244,7 @@ function joined(earlier: GossipedCallReport, later: GossipedCallReport): Gossipe
 function rankOf(before: GossipedCallReport | undefined, after: GossipedCallReport, nowMs: number): number {
   if (before && isAlarming(toStoredReport(before), nowMs) !== isAlarming(toStoredReport(after), nowMs))
     return ranks.change;
-  return isFailing(after) ? ranks.failure : ranks.other;
+  return isFailing(after) || after.unsent ? ranks.failure : ranks.other;
 }
 
 function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallReport {
@@ -244,5 +263,20 @@ function toStoredReport(shared: GossipedCallReport): StoredCallReport {
   const { callerName, callerId, environment, name, id, leaseId, calls, failures, address, atMs, sinceMs } = shared;
   const caller = { name: callerName, id: callerId, environment: (environment || undefined) as Environment | undefined };
   const failure = callFailures.find((kind) => kind === shared.failure);
-  return { caller, name, id, lease_id: leaseId, calls, failures, failure, address, atMs, sinceMs };
+  const [shortage, { unsent, reportedMs }] = [callerShortages.find((kind) => kind === shared.shortage), shared];
+  return {
+    caller,
+    name,
+    id,
+    lease_id: leaseId,
+    calls,
+    failures,
+    failure,
+    unsent,
+    shortage,
+    address,
+    atMs,
+    sinceMs,
+    reportedMs,
+  };
 }

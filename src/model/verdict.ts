@@ -126,7 +126,7 @@ export interface DrainedInstance {
 
 /** What callers by name report while their calls fail (docs/calls.md). Each list has at most 20 names. */
 export interface FailingCalls {
-  /** When the first of these reports arrived. */
+  /** When the first of these reports arrived. A restart or a release of the called instances does not move this time. */
   readonly since: string;
   /** Who saw what, in sentences. */
   readonly text: string;
@@ -141,6 +141,15 @@ export interface FailingCalls {
   readonly callers: readonly string[];
   /** The services of which a process of this service reaches no instance. */
   readonly unreached: readonly string[];
+  /** Since when the sites of the named instances have failed at the present rate, also under earlier registrations. */
+  readonly steady?: readonly SteadyFailure[] | undefined;
+  /** True if nearly all reported calls to all serving instances fail, and every declared dependent is among the callers. */
+  readonly total?: boolean | undefined;
+}
+
+export interface SteadyFailure {
+  readonly instance: string;
+  readonly since: string;
 }
 
 /** The verdict on a service in one environment. */
@@ -292,19 +301,21 @@ export function servingText({
   return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? 'is' : 'are'} serving`;
 }
 
-/** Returns `servingText`, or a clause such as "0 of 2 instances are working" while instances have an alarm from callers. */
-export function workingText(
-  counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'failing_calls'>,
-  working = countWorking(counts),
-): string {
-  if (working === counts.serving) return servingText(counts);
-  const served_before = counts.served_before ?? counts.serving;
-  return servingText({ serving: working, served_before }).replace(/serving$/, 'working');
+/** Returns `servingText`, or a clause such as "2 of 3 instances fail calls from shop". It says nothing about other callers. */
+export function countClause(counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'failing_calls'>): string {
+  const { serving, served_before, failing_calls } = counts;
+  const failing = countFailing(counts);
+  if (failing === 0) return servingText(counts);
+  const [first, ...others] = failing_calls?.callers ?? [];
+  const callers = others.length > 2 ? 'several services' : [first, ...others].join(' or ');
+  const words = `${failing === 1 ? 'fails' : 'fail'} calls from ${callers}`;
+  if (served_before) return `${servingText(counts)}, and ${failing} ${words}`;
+  return serving === 1 ? `its only instance ${words}` : `${failing} of ${serving} instances ${words}`;
 }
 
 /** Returns the words that follow "billing is" with the count, such as "partly down: 1 of 3 instances is serving". */
 export function stateText(verdict: Verdict): string {
-  return `${verdictText(verdict)}${hasCount(verdict) ? `: ${workingText(verdict)}` : ''}`;
+  return `${verdictText(verdict)}${hasCount(verdict) ? `: ${countClause(verdict)}` : ''}`;
 }
 
 /** Returns whether the count adds anything to the words of a verdict. */
@@ -331,12 +342,12 @@ export function countText(verdict: EnvironmentVerdict): string | null {
   return `${servingText(verdict)}${parts.length > 0 ? ': ' : ''}${parts.join(', ')}${last}`;
 }
 
-/** Returns how many serving instances have no alarm from callers. For people and for restarts, the others have failed. */
-export function countWorking({
+/** Returns how many serving instances have an alarm from callers. They may well answer other callers. */
+export function countFailing({
   serving,
   failing_calls,
 }: Pick<EnvironmentVerdict, 'serving' | 'failing_calls'>): number {
-  return Math.max(0, serving - (failing_calls?.instances_total ?? failing_calls?.instances.length ?? 0));
+  return Math.min(serving, failing_calls?.instances_total ?? failing_calls?.instances.length ?? 0);
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Collects what the overview mentions although it needs no attention: drains, minimums, starts, large or repeated losses, and vanished services. */
+/** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
@@ -26,6 +26,9 @@ type Fields = Lists | `${Lists}_total` | 'instances_lost';
 /** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
 const severalFailures = 3;
 
+/** The line of the called service states the failures below an alarm, and the problem of a caller states its shortage. */
+const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers_some', 'unsent']);
+
 interface Noted {
   readonly service: string;
   readonly verdict: EnvironmentVerdict;
@@ -40,10 +43,20 @@ export class Mentions {
   readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
   readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
   readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
+  readonly #facts: Facts;
   #lost = 0;
 
+  constructor(facts: Facts) {
+    this.#facts = facts;
+  }
+
   /** @param findings what callers have reported about the service, and what it has reported itself */
-  add(service: string, whole: Verdict, rosters: readonly Roster[], findings: readonly CallFinding[] = []): void {
+  *adding(
+    service: string,
+    whole: Verdict,
+    rosters: readonly Roster[],
+    findings: readonly CallFinding[] = [],
+  ): Sliced<void> {
     for (const verdict of verdictsOf(whole)) {
       const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
       const isMissed = vanished || (needs_attention && serving === 0);
@@ -51,11 +64,16 @@ export class Mentions {
         if (isGone(group) && (isMissed || (needs_attention && group.kind !== 'planned'))) this.#lost += group.count;
       if (needs_attention) continue;
       const hasFailingCalls = findings.some(
-        (each) => each.role !== 'answers' && (each.environment ?? assumedEnvironment) === environment,
+        (each) => !unmentioned.has(each.role) && (each.environment ?? assumedEnvironment) === environment,
       );
+      const hasMoved =
+        !vanished && whole.others && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
       if (vanished) this.#vanished.take({ service, verdict });
       // Members have a report of their own.
-      else if (service !== membersService && (hasFailingCalls || isNotable(verdict, rosterIn(rosters, verdict))))
+      else if (
+        service !== membersService &&
+        (hasFailingCalls || hasMoved || isNotable(verdict, rosterIn(rosters, verdict)))
+      )
         this.#notes.take({ service, verdict });
     }
   }
@@ -85,10 +103,10 @@ export class Mentions {
     }
   }
 
-  *describing(facts: Facts, nowMs: number): Sliced<Pick<Overview, Fields>> {
+  *describing(nowMs: number): Sliced<Pick<Overview, Fields>> {
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
-    const vanished_services = yield* describingEach(this.#vanished.items, facts);
-    const service_notes = [...(yield* describingEach(this.#notes.items, facts)), ...this.#clashes.items]
+    const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
+    const service_notes = [...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
     const service_notes_total = this.#notes.total + this.#clashes.total;

@@ -5,7 +5,7 @@ import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
-import { countWorking, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { countFailing, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
@@ -93,13 +93,13 @@ export function* makingOverview(
   const facts = new Facts(records, verdicts);
   const failing = surroundings.rosters.notableServices();
   const lost = yield* verdicts.findingLostDependents();
-  const { doubtful, serving } = yield* findingDoubtful(catalog);
+  const { doubtful, serving } = yield* findingDoubtful(catalog, surroundings.rosters);
   const reported = yield* verdicts.findingCalls();
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
   const regions = new FailedRegions(history);
-  const mentions = new Mentions();
+  const mentions = new Mentions(facts);
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
   for (const service of servicesToCheck(catalog, failing, lost, [...doubtful, ...reported.keys()])) {
@@ -113,7 +113,7 @@ export function* makingOverview(
     if (listed) mentions.addClash(listed);
     if (listed) yield* mentions.addingDrains(listed);
     if (listed) yield* mentions.addingMinimums(listed, verdict, surroundings.rosters.of(service));
-    mentions.add(service, verdict, surroundings.rosters.of(service), reported.get(service));
+    yield* mentions.adding(service, verdict, surroundings.rosters.of(service), reported.get(service));
     if (!verdict.needs_attention) continue;
     const failures = recentFailuresIn(surroundings.rosters.of(service));
     const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
@@ -130,7 +130,7 @@ export function* makingOverview(
   const nodes = worstNodeProblems(yield* facts.hosts.listingNodeProblems());
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const silences = yield* facts.hosts.listingSilences();
-  const mentioned = yield* mentions.describing(facts, now.wallMs);
+  const mentioned = yield* mentions.describing(now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -228,13 +228,19 @@ export function* makingOverview(
  * Counts the serving instances, and finds the listed services that can need attention without any failure. Only few
  * services need a whole verdict.
  */
-function* findingDoubtful(catalog: ReadonlyCatalog): Sliced<{ doubtful: readonly string[]; serving: number }> {
+function* findingDoubtful(
+  catalog: ReadonlyCatalog,
+  rosters: VerdictContext['rosters'],
+): Sliced<{ doubtful: readonly string[]; serving: number }> {
   let serving = 0;
   const doubtful: string[] = [];
   for (const service of catalog.allServices()) {
     if (slice.isOver()) yield;
     const mayBeAbsent = isOutsideProduction(service) && catalog.dependents.countOf(service.name) > 0;
-    if (mayBeAbsent || !isPlainlyUp(service) || service.clashingSpellings()) doubtful.push(service.name);
+    // An environment that all instances have left for another one looks like a finished job.
+    const mayHaveMoved = rosters.of(service.name).some((roster) => roster.serving === 0);
+    if (mayBeAbsent || mayHaveMoved || !isPlainlyUp(service) || service.clashingSpellings())
+      doubtful.push(service.name);
     if (service.draining + service.counts.unknown === 0) serving += service.counts.up;
     else for (const tally of (yield* tallying(service)).values()) serving += tally.serving;
   }
@@ -402,7 +408,7 @@ function severityOf(candidate: Candidate): number {
 /** An instance whose callers report an alarm counts like one that has failed a check. */
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
   const { kind, verdict, dependents_total, affected_total, instances, instances_expired } = summary;
-  const working = verdict ? countWorking(verdict) : 0;
+  const working = verdict ? verdict.serving - countFailing(verdict) : 0;
   if (verdict?.failing_calls && verdict.serving > 0 && working === 0) return hasCause ? 4 : 5;
   if (isUnheardOf) return kind === 'failing_calls' ? 1 : 0;
   if (!canBeCalled) return dependents_total === 0 ? 3 : hasCause ? 4 : 5;

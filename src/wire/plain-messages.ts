@@ -129,11 +129,14 @@ const optionalLists = [
   'service_notes',
   'vacancies',
   'vanished_services',
+  'cause_path',
+  'steady',
 ];
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent, type }: protobuf.Field): boolean {
-  if (parent?.name === 'Verdict' || type === 'ServiceFact' || optionalLists.includes(name)) return true;
+  if (parent?.name === 'Verdict' || parent?.name === 'ServiceFact') return true;
+  if (type === 'ServiceFact' || optionalLists.includes(name)) return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

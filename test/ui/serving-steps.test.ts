@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { servingSteps } from '../../src/ui/pages/service/serving-steps.ts';
-import { stepsFrom } from '../../src/ui/parts/working-steps.ts';
+import { stepsFrom } from '../../src/ui/parts/marked-steps.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 it('counts the serving instances through drains and removals, wherever the page of the history begins', async () => {

@@ -67,11 +67,15 @@ export class CallerGuard {
   async guard(seen: TargetReading, report: ServiceReport, isRepair: boolean): Promise<void> {
     this.#hasSeenAlarm ||= report.failing.length > 0;
     if (!report.hasDependents && !this.#hasSeenAlarm) return;
-    const returns = await report.returns();
+    const allReturns = await report.returns();
+    const returns = new Map(allReturns.map((change) => [change.record.id, change]));
     // A rollback must reach each instance that a bad release has reached.
     if (isRepair && returns.has(seen.record.id)) return;
     const restarted = seen.instances.filter(({ id }) => returns.has(id) && !seen.ids.includes(id));
-    const failing = restarted.filter(({ id }) => report.failing.includes(id));
+    // Failures that are older than a restart are not its doing. They can still come from an earlier restart with the
+    // same bad release, so an instance without an alarm of its own waits unless they are older than all restarts.
+    const isOlder = (id: string) => report.hasFailedSince(id, (isRepair ? returns.get(id) : allReturns[0])?.at ?? '');
+    const failing = restarted.filter(({ id }) => report.failing.includes(id) && !isOlder(id));
     const count = this.count(seen, report);
     if (failing.length > 0)
       throw new HeldBack(count, `Callers report that calls to ${namesOf(failing)} fail after a restart.`);

@@ -4,7 +4,7 @@ import { environmentOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../model/records.ts';
-import { countWorking, type EnvironmentVerdict, verdictsOf } from '../../model/verdict.ts';
+import { countFailing, type EnvironmentVerdict, verdictsOf } from '../../model/verdict.ts';
 import { removalsOf } from './succession.ts';
 import type { TargetContext } from './target.ts';
 
@@ -51,9 +51,15 @@ export class ServiceReport {
     this.#verdicts = verdicts;
     this.#context = context;
     this.failing = verdicts.flatMap(({ failing_calls }) => failing_calls?.instances ?? []);
-    const total = verdicts.reduce((sum, each) => sum + each.serving - countWorking(each), 0);
+    const total = verdicts.reduce((sum, each) => sum + countFailing(each), 0);
     this.unnamedFailing = Math.max(0, total - this.failing.length);
     this.hasDependents = hasDependents;
+  }
+
+  /** Returns whether the site of an instance failed its callers before a time already, and no more often since. */
+  hasFailedSince(id: string, at: string): boolean {
+    const steady = this.#verdicts.flatMap(({ failing_calls }) => failing_calls?.steady ?? []);
+    return steady.some(({ instance, since }) => instance === id && Date.parse(since) < Date.parse(at));
   }
 
   /** Returns for how long the responding member has been running. A start erases its alarms. */
@@ -63,15 +69,15 @@ export class ServiceReport {
     return (health?.uptime_seconds ?? Number.POSITIVE_INFINITY) * 1_000;
   }
 
-  /** Returns, for each restarted id, the change that last ended its drain. */
-  async returns(): Promise<ReadonlyMap<string, PastChange>> {
+  /** Returns the changes that have ended drains, oldest first. */
+  async returns(): Promise<readonly PastChange[]> {
     const { client, wallMs, stopped: signal } = this.#context;
     const since = new Date(wallMs() - restartedMs).toISOString();
     const changes = await client
       .history({ services: [this.#name], types: ['updated'], since, limit: 1_000 }, { signal })
       .then((page) => page.changes, unlessUnreadable);
     const returns = changes.filter(({ record }) => !record.draining && record.changed?.includes('draining'));
-    return new Map(returns.toReversed().map((change) => [change.record.id, change]));
+    return returns.toReversed();
   }
 
   /** Returns the name of an instance that a restart has left drained, even if that instance is no longer listed. */

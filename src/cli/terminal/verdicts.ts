@@ -6,8 +6,8 @@ import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
 import {
+  countClause,
   countText,
-  countWorking,
   failureText,
   serves,
   startingText,
@@ -15,7 +15,6 @@ import {
   verdictIn,
   verdictsOf,
   verdictText,
-  workingText,
 } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
@@ -34,8 +33,7 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
   if (failedNodesText(service)) return 'yellow';
   if (!verdict) return colourOfStatus(status);
   if (!verdict.needs_attention) return serves(verdict) ? 'green' : 'dim';
-  const hasNoWorking = verdict.serving > 0 && countWorking(verdict) === 0;
-  return (serves(verdict) && !hasNoWorking) || verdict.state === 'unknown' ? 'yellow' : 'red';
+  return (serves(verdict) && !verdict.failing_calls?.total) || verdict.state === 'unknown' ? 'yellow' : 'red';
 }
 
 /** Returns the verdict on a problem, and its cause. */
@@ -58,7 +56,7 @@ export function factLine({ service, verdict, facts }: Problem): string | null {
   const whereOf = ({ environment }: Verdict): string => (verdict.others && environment ? ` in ${environment}` : '');
   if (facts) {
     const texts = distinctFacts(facts).flatMap(({ kind, text }) => (kind === 'silence' ? [] : text));
-    return [`${service}${whereOf(verdict)}: ${workingText(verdict)}.`, ...texts].join(' ');
+    return [`${service}${whereOf(verdict)}: ${countClause(verdict)}.`, ...texts].join(' ');
   }
   // A member of an earlier release sends no facts.
   const texts = verdictsOf(verdict).flatMap((each) => {

@@ -65,6 +65,23 @@ export interface StoredCallReport extends InstanceCalls {
   readonly atMs: number;
   /** When the first of the successive reports arrived in which at least half of the calls had failed, or else `atMs`. */
   readonly sinceMs: number;
+  /** When the latest report arrived, to which `unsent` belongs. It is after `atMs` if that report had no failure. */
+  readonly reportedMs: number;
+}
+
+/**
+ * - `instance`: most calls to one registration fail, at a steady rate.
+ * - `service`: most calls to any one instance of the service fail.
+ * - `some`: any calls to the service fail.
+ */
+export type PeriodKind = 'instance' | 'service' | 'some';
+
+/** Successive reports with failures, from the callers of one service. The counts are sums, and the rest is from the first. */
+export interface FailingPeriod
+  extends Pick<StoredCallReport, 'caller' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs'> {
+  /** When the first and the latest of these reports arrived. The failures can be older than `openedMs`, at another rate. */
+  readonly openedMs: number;
+  readonly atMs: number;
 }
 
 /** Reports are successive, and the latest one is current, within this time. So one lost report ends no alarm. */
@@ -77,11 +94,30 @@ export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls'
   return failures > 0 && 2 * failures >= calls;
 }
 
+export function isRepeated({ atMs, sinceMs }: StoredCallReport): boolean {
+  return atMs - sinceMs >= reportEveryMs / 2;
+}
+
+/** Failures below an alarm are stated once they were in three successive reports. */
+export function isLasting({ sinceMs, atMs, failures }: FailingPeriod, nowMs: number): boolean {
+  return atMs - sinceMs >= 1.5 * reportEveryMs && failures >= leastFailures && nowMs - atMs < currentMs;
+}
+
+type Counts = Pick<InstanceCalls, 'calls' | 'failures' | 'failure'>;
+
+/** Returns whether calls fail in another way than before, or more often than chance explains. All statuses count as one way. */
+export function hasGrown(before: Counts, after: Counts): boolean {
+  const wayOf = ({ failure }: Counts) => (Number(failure) ? 'status' : failure);
+  const share = (before.failures + after.failures) / (before.calls + after.calls);
+  const deviation = Math.sqrt(share * (1 - share) * (1 / before.calls + 1 / after.calls));
+  const growth = after.failures / after.calls - before.failures / before.calls;
+  return wayOf(before) !== wayOf(after) || growth > Math.max(0.1, 2.5 * deviation);
+}
+
 /** The one rule for an alarm. It applies only to an instance that serves, and that still has the reported lease. */
 export function isAlarming(callReport: StoredCallReport, nowMs: number): boolean {
-  const { atMs, sinceMs, failures } = callReport;
-  const isRepeated = atMs - sinceMs >= reportEveryMs / 2;
-  return isRepeated && hasMostlyFailed(callReport) && failures >= leastFailures && nowMs - atMs < currentMs;
+  const { atMs, failures } = callReport;
+  return isRepeated(callReport) && hasMostlyFailed(callReport) && failures >= leastFailures && nowMs - atMs < currentMs;
 }
 
 /** The call reports of the last hour that a member knows. They are kept only in memory. */
@@ -90,6 +126,8 @@ export interface CallReports {
   services(): Iterable<string>;
   /** Returns at most one call report for each pair of a caller and an instance of the service. */
   about(service: string): Iterable<StoredCallReport>;
+  /** Returns the periods of failing calls to a service, oldest first. They stay until no call has failed for an hour. */
+  periodsOf(service: string, kind: PeriodKind): readonly FailingPeriod[];
   /** Returns the call reports of one caller about all services. */
   from(caller: CallingService): Iterable<StoredCallReport>;
 }

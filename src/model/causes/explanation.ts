@@ -83,6 +83,8 @@ export interface Explanation {
   readonly cause?: Cause | undefined;
   /** The guesses that no fact speaks against. The first one is the `cause`. The field is absent, and never empty, without any. */
   readonly likely_causes?: readonly Cause[] | undefined;
+  /** If a dependency is a likely cause, this has the services from this one to that dependency. */
+  readonly cause_path?: readonly string[] | undefined;
   /** The facts, oldest first. */
   readonly facts: readonly Fact[];
   /** The services that depend on this service, directly or not, and that failed during its outage. */

@@ -15,6 +15,8 @@ export const serviceFactKinds = [
   /** Instances have failed or restarted recently, and serve again or were replaced. */
   'restart',
   'release',
+  /** Something else changed shortly before its trouble, in the service or at the other end of a failing call. */
+  'change',
   /** Its minimum is not kept, or blocks drains. */
   'minimum',
   /** Something changes which instances the clients get, such as a missing address or a peer region. */
@@ -26,6 +28,33 @@ export const serviceFactKinds = [
   /** What a person can do to settle its alarm. */
   'advice',
 ] as const;
+
+/** What the registry has recorded, or what callers have reported. docs/why.md explains each. */
+export const observations = [
+  'crash',
+  'check',
+  'heartbeats',
+  'drain',
+  'stop',
+  'restart',
+  'unchecked',
+  'reported',
+  'unconfirmed',
+  'crash_loop',
+  'repeated_failures',
+  'new_registration',
+  'safe_restart',
+  'update',
+  'move',
+  'release',
+  'outage',
+  'calls',
+  'some_calls',
+  'past_calls',
+  'unsent_calls',
+] as const;
+
+export type Observation = (typeof observations)[number];
 
 /** One thing that the registry knows about the present of a service. Every report renders the same list of these. */
 export interface ServiceFact {
@@ -39,6 +68,22 @@ export interface ServiceFact {
   readonly environment?: Environment | undefined;
   /** The fact in sentences. It can contain text from clients, such as the output of a check. */
   readonly text: string;
+  /** What the fact rests on. A later release can add values. This and the further fields are absent where they do not apply. */
+  readonly seen?: Observation | undefined;
+  /** The service that the fact is about, if that is another one than the service of the report. */
+  readonly service?: string | undefined;
+  /** The ids of at most 20 instances that the fact is about, and the number of all. */
+  readonly instances?: readonly string[] | undefined;
+  readonly instances_total?: number | undefined;
+  /** At most 20 services whose processes have reported the calls. The fact says nothing about the calls of others. */
+  readonly callers?: readonly string[] | undefined;
+  /** The attempts at those instances in the latest reports, and how many of them have failed. */
+  readonly calls?: number | undefined;
+  readonly failures?: number | undefined;
+  /** The node or the address that the failing instances share, with each other or with those of other services. */
+  readonly host?: string | undefined;
+  /** When an outage ended. */
+  readonly until?: string | undefined;
 }
 
 /** Each environment has its own facts. A report on all of them states a fact that they share only once. */

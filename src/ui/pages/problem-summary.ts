@@ -1,13 +1,15 @@
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Problem } from '../../model/overview.ts';
 import {
+  countClause,
+  failingCallsOf,
   hasCount,
   namesEnvironment,
+  serves,
   startingText,
   type Verdict,
   verdictsOf,
   verdictText,
-  workingText,
 } from '../../model/verdict.ts';
 import { breaksCallers, verdictOfProblem } from '../parts/shown-verdict.ts';
 import { capitalised } from '../parts/words.ts';
@@ -16,7 +18,7 @@ import { capitalised } from '../parts/words.ts';
 export function countOf(verdict: Verdict): string {
   const { others, environment } = verdict;
   const where = others && environment && !namesEnvironment(verdict) ? ` in ${environment}` : '';
-  return workingText(verdict) + where;
+  return countClause(verdict) + where;
 }
 
 /** Returns the verdict on a service with its count, as a phrase that follows the name of the service. */
@@ -42,4 +44,17 @@ export function breaksDependents(problem: Problem): boolean {
   const verdict = verdictOfProblem(problem);
   // A service that stops after each start has no instance to call in between.
   return breaksCallers(verdict) || (verdict.state === 'flapping' && problem.instances === 0);
+}
+
+/**
+ * Divides the services that need a service into those that its problem breaks, and those that it may break. While
+ * instances serve, only a caller's own report shows that the caller is broken.
+ */
+export function impactOf(problem: Problem): { readonly broken: readonly string[]; readonly atRisk: readonly string[] } {
+  const { service, dependents, instances } = problem;
+  const verdict = verdictOfProblem(problem);
+  const callers = failingCallsOf(verdict).flatMap((each) => each.callers);
+  const isOut = breaksDependents(problem) && (!serves(verdict) || instances === 0);
+  const broken = [...new Set([...(isOut ? dependents : []), ...callers])].filter((name) => name !== service);
+  return { broken, atRisk: dependents.filter((name) => !broken.includes(name)) };
 }

@@ -8,7 +8,7 @@ import type { Problem, ProblemKind } from '../../model/overview.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { isServing } from '../../model/traffic.ts';
 import {
-  countWorking,
+  countFailing,
   type EnvironmentVerdict,
   namedEnvironmentOf,
   serves,
@@ -54,22 +54,24 @@ export function shownVerdict(verdict: Verdict): ShownVerdict {
   return { ...(failsAllCalls(verdict) ? looks.down : look), text: verdictText(verdict) };
 }
 
-/** Returns whether instances serve, but each of them has an alarm from callers. For people, such a service is down. */
+/** Returns whether instances serve, but fail nearly all calls of all callers that the registry knows. */
 function failsAllCalls(verdict: EnvironmentVerdict): boolean {
-  return verdict.serving > 0 && countWorking(verdict) === 0;
+  return verdict.failing_calls?.total === true;
 }
 
-/** Returns how an instance looks if the verdict lists an alarm from its callers. It is red if no other instance works. */
+/** Returns how an instance looks if the verdict lists an alarm from its callers. It is red if the failure is total. */
 export function shownCallsOfId(id: string, whole: Verdict | undefined): ShownVerdict | undefined {
   const own = whole && verdictsOf(whole).find(({ failing_calls }) => failing_calls?.instances.includes(id));
   return own && shownAlarm(own);
 }
 
-/** The verdict lists only the first ids, but in a total failure each serving instance has an alarm. */
+/** The verdict lists only the first ids, but its count can show that each serving instance has an alarm. */
 export function shownCalls(instance: InstanceRecord, whole: Verdict | undefined): ShownVerdict | undefined {
   if (!whole || !isServing(instance)) return undefined;
   const own = verdictsOf(whole).find((each) => namedEnvironmentOf(each) === instance.metadata.environment);
-  return own && failsAllCalls(own) ? shownAlarm(own) : shownCallsOfId(instance.id, whole);
+  return own && own.serving > 0 && countFailing(own) === own.serving
+    ? shownAlarm(own)
+    : shownCallsOfId(instance.id, whole);
 }
 
 function shownAlarm(verdict: EnvironmentVerdict): ShownVerdict {
@@ -124,17 +126,19 @@ export function servingCount(
 /** Returns how many of the serving instances have an alarm from callers. */
 export function failingCount({ verdict }: Pick<Problem, 'verdict'>, environment?: string): number {
   const all = verdict ? verdictsOf(verdictIn(verdict, environment)) : [];
-  return all.reduce((sum, each) => sum + each.serving - countWorking(each), 0);
+  return all.reduce((sum, each) => sum + countFailing(each), 0);
 }
 
-export function workingCount(service: Pick<Problem, 'verdict' | 'instances_up'>, environment?: string): number {
+/** Returns how many of the serving instances have no alarm. The pictures draw them apart from the others. */
+export function unalarmedCount(service: Pick<Problem, 'verdict' | 'instances_up'>, environment?: string): number {
   return servingCount(service, environment) - failingCount(service, environment);
 }
 
-/** Returns a label such as "2 of 3 serving", or "0 of 3 working" while instances fail their callers. */
+/** Returns a label such as "2 of 3 serving", or "3 of 3 serving, 2 with failing calls". */
 export function shareText(service: Pick<Problem, 'verdict' | 'instances_up'>, all?: number): string {
   const total = all === undefined ? '' : ` of ${count(all)}`;
-  return `${count(workingCount(service))}${total} ${failingCount(service) > 0 ? 'working' : 'serving'}`;
+  const failing = failingCount(service);
+  return `${count(servingCount(service))}${total} serving${failing > 0 ? `, ${count(failing)} with failing calls` : ''}`;
 }
 
 /** Returns whether callers fail. They still call `unknown` instances, for example after a restart of the cluster. */

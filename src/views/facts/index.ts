@@ -12,6 +12,7 @@ import {
   namedEnvironmentOf,
   stateText,
   type Verdict,
+  verdictFor,
   verdictsOf,
 } from '../../model/verdict.ts';
 import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
@@ -24,9 +25,12 @@ import type { Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
+import { findingCallFacts } from './calls.ts';
+import { beginningsOf, findingForeignChanges, findingMoveAway, findingOwnChanges } from './changes.ts';
+import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts } from './instances.ts';
-import { findingCallFacts, findingDependencyFacts } from './other-services.ts';
+import { maxReasons } from './reasons.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
@@ -63,14 +67,35 @@ export class Facts {
     return all;
   }
 
+  /** Returns what has changed in other services shortly before the troubles of a service, which has this verdict. */
+  *listingChanges(services: readonly string[], own: Verdict, beginnings: readonly number[]): Sliced<FoundFact[]> {
+    const facts: FoundFact[] = [];
+    for (const service of beginnings.length > 0 ? services : []) {
+      const verdict = verdictFor(own, yield* this.#verdicts.judgingOnce(service));
+      const scene = yield* this.#preparing(service, verdict, yield* this.#readingEvents(service));
+      facts.push(...(yield* findingForeignChanges(scene, beginnings)));
+    }
+    return facts;
+  }
+
+  /** Returns whether instances have left the environment of a verdict for another one, and nothing has replaced them. */
+  *findingMoveAway(service: string, verdict: EnvironmentVerdict): Sliced<boolean> {
+    return yield* findingMoveAway(yield* this.#preparing(service, verdict, yield* this.#readingEvents(service)));
+  }
+
   *#listingIn(scene: Scene): Sliced<FoundFact[]> {
     const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
-    const own = [...(yield* this.hosts.finding(scene, instances)), ...(yield* findingCallFacts(scene, this.#verdicts))];
+    const calls = yield* findingCallFacts(scene, yield* this.#verdicts.findingCalls(), instances);
+    const own = [...(yield* this.hosts.finding(scene, instances)), ...calls];
+    const ends = calls.flatMap(({ callers = [], service: called }) => [...callers, called ?? service]);
+    const others = [...new Set(ends)].filter((name) => name !== service).slice(0, 2 * maxReasons);
     const minimum = yield* describingMinimum(service, listed, verdict, roster);
     const facts: FoundFact[] = [
       ...own,
       ...(yield* findingRelease(scene, own)),
+      ...(yield* findingOwnChanges(scene, own)),
+      ...(yield* this.listingChanges(others, verdict, beginningsOf(own))),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
       ...(yield* findingTrafficFacts(scene)),
       ...(yield* findingDependencyFacts(scene, this.#verdicts, own)),
@@ -99,7 +124,7 @@ export class Facts {
       if (slice.isOver()) yield;
       if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) events.push(event);
     }
-    return { ...this.#records, service, verdict, covers, listed, roster, events };
+    return { ...this.#records, service, verdict, covers, listed, roster, events, allEvents: all };
   }
 }
 
@@ -111,12 +136,15 @@ function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
 }
 
 /** Returns a fact in the form of the API. */
-export function toServiceFact({ kind, subject, atMs, environment, text }: FoundFact): ServiceFact {
-  return {
-    kind,
-    subject,
-    ...(atMs && { at: formatTimestamp(Math.round(atMs)) }),
-    ...(environment && { environment }),
-    text,
-  };
+export function toServiceFact({
+  atMs,
+  untilMs,
+  losses: _,
+  release: _release,
+  path: _path,
+  ...fact
+}: FoundFact): ServiceFact {
+  const [at, until] = [atMs, untilMs].map((ms) => (ms ? formatTimestamp(Math.round(ms)) : undefined));
+  const fields = Object.entries({ ...fact, at, until }).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(fields) as unknown as ServiceFact;
 }

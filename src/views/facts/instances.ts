@@ -5,14 +5,22 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { conditionOf, isServing } from '../../model/traffic.ts';
 import { failureText, vacancyText } from '../../model/verdict.ts';
 import { instanceOf } from '../../registry/catalog/packed-registration.ts';
-import { isFlapping } from '../../roster/crash-loops.ts';
+import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf } from '../verdict/failure.ts';
 import { grouping } from '../verdict/shortage.ts';
-import { changesVersion, isFailureKind, kindOfChange, kindOfState, type Loss, switchingMs } from '../why/losses.ts';
+import {
+  changesVersion,
+  isCrash,
+  isFailureKind,
+  kindOfChange,
+  kindOfState,
+  type Loss,
+  switchingMs,
+} from '../why/losses.ts';
 import { labelOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
-import type { FoundFact, Scene } from './scene.ts';
+import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
 export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
   const { listed, covers, verdict, roster } = scene;
@@ -165,16 +173,34 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
   const hasRestarted = (id: string, atMs: number): boolean =>
     starts.some((each) => each.instance.registration.id === id && each.atMs >= atMs);
-  const ends = all.flatMap((series) =>
-    series.failures.filter(({ id, atMs }) => !statedMs.has(atMs) && (isFlapping(series) || hasRestarted(id, atMs))),
+  const unstated = all.flatMap((series) =>
+    series.failures.flatMap((each) => (statedMs.has(each.atMs) ? [] : { ...each, isOfLoop: isFlapping(series) })),
   );
-  const ids = [...new Set(ends.map(({ id }) => id))].sort();
-  const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as FoundFact[]];
-  const text = `${subjectOf(ids)} restarted ${ends.length === 1 ? 'once' : `${ends.length} times`} in the last 15 minutes.`;
-  if (ids[0]) facts.push({ kind: 'restart', subject: ids[0], atMs, text });
-  const loopMs = Math.min(...all.filter(isFlapping).map(({ sinceMs }) => sinceMs));
+  const ends = unstated.filter(({ id, atMs }) => hasRestarted(id, atMs));
+  const others = unstated.filter((each) => each.isOfLoop && !ends.includes(each));
+  const facts = [
+    ...factsOfSeries(ends, 'new_registration', 'restarted'),
+    ...factsOfSeries(others, 'repeated_failures', 'failed'),
+  ];
+  const loops = all.filter(isFlapping);
   // The verdict `flapping` says the same.
-  if (Number.isFinite(loopMs) && verdict.state !== 'flapping')
-    facts.push({ kind: 'restart', subject: service, atMs: loopMs, text: `A crash loop began at ${timeOf(loopMs)}.` });
-  return facts;
+  if (loops.length === 0 || verdict.state === 'flapping') return facts;
+  // A process that misses its heartbeats again and again has not ended, let alone crashed.
+  const crashes = new Set(events.filter(isCrash).map(({ instance, atMs }) => `${instance.registration.id} ${atMs}`));
+  const failures = loops.flatMap((series) => series.failures);
+  const atMs = Math.min(...loops.map(({ sinceMs }) => sinceMs));
+  const claim = failures.every(({ id, atMs }) => crashes.has(`${id} ${atMs}`))
+    ? ({ seen: 'crash_loop', text: `A crash loop began at ${timeOf(atMs)}.` } as const)
+    : ({ seen: 'repeated_failures', text: `A series of failures began at ${timeOf(atMs)}.` } as const);
+  return [
+    ...facts,
+    { kind: 'restart', subject: service, atMs, ...aboutInstances(failures.map(({ id }) => id)), ...claim },
+  ];
+}
+
+function factsOfSeries(failures: Series['failures'], seen: FoundFact['seen'], verb: string): FoundFact[] {
+  const ids = [...new Set(failures.map(({ id }) => id))].sort();
+  const text = `${subjectOf(ids)} ${verb} ${failures.length === 1 ? 'once' : `${failures.length} times`} in the last 15 minutes.`;
+  const atMs = Math.max(...failures.map((each) => each.atMs));
+  return ids[0] ? [{ kind: 'restart', seen, subject: ids[0], ...aboutInstances(ids), atMs, text }] : [];
 }

@@ -7,7 +7,7 @@ import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
 import { counted, labelOf, listOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';
-import type { FoundFact, Scene } from './scene.ts';
+import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
 /** The instances with further reasons are only named. */
 export const maxReasons = 5;
@@ -17,7 +17,18 @@ type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
 /** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
-  return nodeDrainOf(loss, catalog) ?? `${ownClauseOf(loss, refusals, ['', ''])}${sequelOf(loss, true)}`;
+  return (
+    nodeDrainOf(withoutSender(loss), catalog) ??
+    `${ownClauseOf(withoutSender(loss), refusals, ['', ''])}${sequelOf(loss, true)}`
+  );
+}
+
+/** Equal events are one reason, whoever sent them. Only a source is part of the reason. */
+function withoutSender(loss: Loss): Loss {
+  const { event, instance } = loss;
+  if (!event?.actor || event.actor === `source ${instance.registration.source}`) return loss;
+  const { type, revision, atMs, previous, reason } = event;
+  return { ...loss, event: { type, revision, atMs, instance: event.instance, previous, reason } };
 }
 
 /** @param earlier the failures that are over, oldest first */
@@ -52,6 +63,8 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
   const fact = {
     subject: (isOfNode ? nodeNameOf(latest.instance.registration) : labels[0]) ?? '',
     atMs,
+    seen: latest.kind,
+    ...aboutInstances(losses.map(({ instance }) => instance.registration.id)),
     losses: [...now, ...before],
   };
   if (now.length === 0) {
@@ -88,7 +101,8 @@ export function clauseOfAll(
 ): string {
   const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
   const labels = labelsOf(losses);
-  const nodeDrain = nodeDrainOf(latest, catalog);
+  const told = losses.every(({ event }) => event?.actor === latest.event?.actor) ? latest : withoutSender(latest);
+  const nodeDrain = nodeDrainOf(told, catalog);
   if (nodeDrain) return `${nodeDrain}, with ${subjectOf(labels).replace('I', 'i')}`;
   if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
     return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
@@ -96,7 +110,7 @@ export function clauseOfAll(
   const lastHeard = losses.reduce((one, other) =>
     other.instance.lastHeartbeatMs > one.instance.lastHeartbeatMs ? other : one,
   );
-  return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : latest, refusals, labels);
+  return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : told, refusals, labels);
 }
 
 function nodeDrainOf({ kind, instance, event }: Loss, catalog: Sources['catalog']): string | undefined {

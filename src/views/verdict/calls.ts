@@ -4,11 +4,16 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import {
   type CallReports,
   currentMs,
+  type FailingPeriod,
   hasMostlyFailed,
   isAlarming,
+  isLasting,
+  leastFailures,
   type StoredCallReport,
 } from '../../model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
+import { endpointsOf } from '../../model/endpoints.ts';
+import { type InstanceHeader, unpackRegistration } from '../../model/instance-header.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -28,16 +33,37 @@ export interface CallFinding {
    * - `answers`: an instance of the service answers all calls of the caller.
    * - `excused`: the caller does not reach the service, but is cut off from others too.
    * - `cut_off`: that caller belongs to the service.
+   * - `fails_some`, `suffers_some`: like `fails` and `suffers`, for lasting failures that raise no alarm.
+   * - `unsent`: the caller could not send calls to the service, because of a shortage of its own.
+   * - `short`: that caller belongs to the service.
    */
-  readonly role: 'fails' | 'disputed' | 'suffers' | 'answers' | 'excused' | 'cut_off';
+  readonly role:
+    | 'fails'
+    | 'disputed'
+    | 'suffers'
+    | 'answers'
+    | 'excused'
+    | 'cut_off'
+    | 'fails_some'
+    | 'suffers_some'
+    | 'unsent'
+    | 'short';
+  /** The host of a failing instance, with the failing instances of all services there. */
+  readonly host?: FailingHost | undefined;
   readonly environment: Environment | undefined;
   readonly callReport: StoredCallReport;
+}
+
+export interface FailingHost {
+  /** The name of its node, or else its address. */
+  readonly name: string;
+  readonly services: Set<string>;
 }
 
 /** The key is the name of a service. */
 export type CallFindings = ReadonlyMap<string, readonly CallFinding[]>;
 
-type CurrentCallReport = Omit<CallFinding, 'role'>;
+type CurrentCallReport = Omit<CallFinding, 'role' | 'host'>;
 
 /** Requests share the findings for a second if the member has many call reports. */
 const sharing = { fromReports: 1_000, forMs: 1_000 } as const;
@@ -60,11 +86,16 @@ export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }:
   const known = shared.get(callReports);
   if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
   const byCaller = new Map<string, CurrentCallReport[]>();
+  const unsent = new Map<string, CurrentCallReport[]>();
   let read = 0;
   for (const service of [...callReports.services()]) {
     for (const callReport of [...callReports.about(service)]) {
       if (slice.isOver()) yield;
       read++;
+      if (callReport.unsent && nowMs - callReport.reportedMs < currentMs) {
+        const { environment } = catalog.service(service)?.headerOf(callReport.id)?.registration.metadata ?? {};
+        append(unsent, callerKeyOf(callReport), { callReport, environment });
+      }
       const instance =
         nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport);
       if (instance)
@@ -75,6 +106,9 @@ export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }:
     }
   }
   const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
+  yield* addingLasting(findings, catalog, byCaller.values(), { callReports, nowMs });
+  yield* addingShortages(findings, catalog, unsent.values());
+  yield* addingHosts(findings, catalog);
   if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings });
   else shared.delete(callReports);
   return findings;
@@ -85,7 +119,7 @@ function* assigningRoles(
   catalog: ReadonlyCatalog,
   callers: readonly CurrentCallReport[][],
   nowMs: number,
-): Sliced<CallFindings> {
+): Sliced<Map<string, CallFinding[]>> {
   const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
   /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
@@ -136,9 +170,9 @@ function addFindings(
 ): void {
   for (const { callReport, environment } of heard) {
     const { name, caller, failures } = callReport;
-    const own = catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller;
+    const own = environmentOfCaller(catalog, callReport);
     if (cutOffFrom.has(name)) {
-      append(findings, caller.name, { role: 'cut_off', callReport, environment: own.environment });
+      append(findings, caller.name, { role: 'cut_off', callReport, environment: own });
       append(findings, name, { role: 'excused', callReport, environment });
     } else if (isAlarming(callReport, nowMs)) {
       append(findings, name, {
@@ -146,10 +180,94 @@ function addFindings(
         callReport,
         environment,
       });
-      if (catalog.has(caller.name))
-        append(findings, caller.name, { role: 'suffers', callReport, environment: own.environment });
+      if (catalog.has(caller.name)) append(findings, caller.name, { role: 'suffers', callReport, environment: own });
     } else if (failures === 0) append(findings, name, { role: 'answers', callReport, environment });
   }
+}
+
+/** Adds the failures that have no role yet, if those of their caller's service at the called service have lasted. */
+function* addingLasting(
+  findings: Map<string, CallFinding[]>,
+  catalog: ReadonlyCatalog,
+  callers: Iterable<readonly CurrentCallReport[]>,
+  { callReports, nowMs }: CallEvidence,
+): Sliced<void> {
+  const excused = new Set<StoredCallReport>();
+  for (const all of findings.values())
+    for (const each of all) if (each.role === 'excused') excused.add(each.callReport);
+  for (const heard of callers) {
+    for (const { callReport, environment } of heard) {
+      if (slice.isOver()) yield;
+      const { name, caller, failures } = callReport;
+      if (failures === 0 || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
+      const period = lastPeriodOf(callReports, callReport);
+      if (!period || !isLasting(period, nowMs)) continue;
+      append(findings, name, { role: 'fails_some', callReport, environment });
+      if (catalog.has(caller.name) && caller.name !== name)
+        append(findings, caller.name, {
+          role: 'suffers_some',
+          callReport,
+          environment: environmentOfCaller(catalog, callReport),
+        });
+    }
+  }
+}
+
+/** Returns the latest period in which any calls from the service of the caller to the called service have failed. */
+export function lastPeriodOf(callReports: CallReports, { name, caller }: StoredCallReport): FailingPeriod | undefined {
+  return callReports
+    .periodsOf(name, 'some')
+    .findLast((each) => each.caller.name === caller.name && each.caller.environment === caller.environment);
+}
+
+/** The error of the caller's own system is proof, so a shortage needs no second report. */
+function* addingShortages(
+  findings: Map<string, CallFinding[]>,
+  catalog: ReadonlyCatalog,
+  callers: Iterable<readonly CurrentCallReport[]>,
+): Sliced<void> {
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    if (heard.reduce((sum, { callReport }) => sum + (callReport.unsent ?? 0), 0) < leastFailures) continue;
+    for (const { callReport, environment } of heard) {
+      const own = environmentOfCaller(catalog, callReport);
+      append(findings, callReport.caller.name, { role: 'short', callReport, environment: own });
+      append(findings, callReport.name, { role: 'unsent', callReport, environment });
+    }
+  }
+}
+
+function* addingHosts(findings: Map<string, CallFinding[]>, catalog: ReadonlyCatalog): Sliced<void> {
+  const hosts = new Map<string, FailingHost>();
+  for (const [service, all] of findings) {
+    const names = new Map<string, string | undefined>();
+    for (const [at, finding] of all.entries()) {
+      if (slice.isOver()) yield;
+      const { role, callReport } = finding;
+      if (role !== 'fails' && role !== 'fails_some') continue;
+      if (!names.has(callReport.id)) names.set(callReport.id, hostOf(servingSubjectOf(catalog, callReport)));
+      const name = names.get(callReport.id);
+      if (name === undefined) continue;
+      const host = hosts.get(name) ?? { name, services: new Set() };
+      hosts.set(name, host);
+      host.services.add(service);
+      all[at] = { ...finding, host };
+    }
+  }
+}
+
+/** Every machine has these addresses, so they show nothing. */
+const ownMachine = new Set(['127.0.0.1', '::1', 'localhost']);
+
+function hostOf(instance: InstanceHeader | undefined): string | undefined {
+  if (!instance) return undefined;
+  const located = instance.registration.locate?.() ?? unpackRegistration(instance.registration);
+  const [main] = endpointsOf(located.interfaces, located.metadata, 1);
+  return nodeNameOf(located) ?? (main && !ownMachine.has(main.host) ? main.host : undefined);
+}
+
+function environmentOfCaller(catalog: ReadonlyCatalog, { caller }: StoredCallReport): Environment | undefined {
+  return (catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller).environment;
 }
 
 const instanceKeyOf = ({ name, id }: StoredCallReport): string => `${name}/${id}`;

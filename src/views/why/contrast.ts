@@ -6,9 +6,11 @@
 import type { Sliced } from '../../base/slices.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Cause } from '../../model/causes/explanation.ts';
+import { type InstanceHeader, unpackRegistration } from '../../model/instance-header.ts';
+import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { gapClauseOf } from './causes.ts';
-import type { FailedDependency } from './dependencies.ts';
+import { dependenciesOf, type FailedDependency } from './dependencies.ts';
 import { isUnplanned, type Loss, latestMsOf, nameOf, type Release } from './losses.ts';
 import { findingLast, type Outage } from './outages.ts';
 import { labelOf, releaseClauseOf, timeOf } from './sentences.ts';
@@ -29,12 +31,46 @@ interface Theory extends Suspect {
   exposes(span: Span): boolean;
 }
 
+function suspectOfRelease(release: Release): Suspect {
+  return { cause: 'release', clause: `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}` };
+}
+
+function suspectOfDependency({ service, link }: FailedDependency): Suspect {
+  const clause = link ? `calls from ${link.caller} to ${service} fail` : `its dependency ${service} had gone down`;
+  return { cause: 'dependency', clause };
+}
+
+/** The instances of a service that serve, and what their callers report about them. */
+export interface Called {
+  readonly failing: readonly InstanceHeader[];
+  readonly survivors: readonly InstanceHeader[];
+  /** The registrations whose failures began the outage. Some of them may be gone. */
+  readonly firstFailed: readonly InstanceHeader[];
+}
+
+/** Judges the suspects of failing calls. A release is one only if each instance that fails, or failed first, has its version. */
+export function contrastCalls(
+  { failing, survivors, firstFailed }: Called,
+  root: FailedDependency | undefined,
+  release: Release | undefined,
+): Suspect[] {
+  const against = (survivor: InstanceHeader | undefined, words = '') =>
+    survivor && `instance ${instanceLabel(unpackRegistration(survivor.registration))} has no such failures${words}`;
+  const hasVersion = ({ registration }: InstanceHeader) =>
+    registration.version === release?.event.instance.registration.version;
+  const suspects = root ? [{ ...suspectOfDependency(root), against: against(survivors[0]) }] : [];
+  if (!release || !failing.every(hasVersion) || !firstFailed.every(hasVersion)) return suspects;
+  return [
+    ...suspects,
+    { ...suspectOfRelease(release), against: against(survivors.find(hasVersion), ' with that version') },
+  ];
+}
+
 export function ofRelease(loss: Loss, release: Release, dependents: ReadonlySet<string>): Theory {
   const { name, version } = loss.instance.registration;
   const lifeMs = latestMsOf(loss) - Math.max(loss.instance.registeredAtMs, release.event.atMs);
   return {
-    cause: 'release',
-    clause: `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`,
+    ...suspectOfRelease(release),
     reaches: ({ instance: { registration: other } }) =>
       other.name === name ? other.version === version : dependents.has(other.name),
     // A survivor proves nothing until it has clearly outlived the instance that failed.
@@ -45,12 +81,11 @@ export function ofRelease(loss: Loss, release: Release, dependents: ReadonlySet<
 
 export function ofDependency(loss: Loss, root: FailedDependency, dependents: ReadonlySet<string>): Theory {
   // Whatever took the dependency down may have taken its neighbours and its own dependencies as well.
-  const nodes = new Set(root.outage.losses.map(({ instance }) => nodeNameOf(instance.registration)));
-  const needs = root.outage.loss.instance.registration.metadata.dependencies ?? [];
+  const nodes = new Set(root.outage?.losses.map(({ instance }) => nodeNameOf(instance.registration)));
+  const needs = dependenciesOf(root.outage?.loss.instance);
   const names = new Set([nameOf(loss), root.service, ...dependents, ...needs]);
   return {
-    cause: 'dependency',
-    clause: `its dependency ${root.service} had gone down`,
+    ...suspectOfDependency(root),
     reaches: (other) => names.has(nameOf(other)) || nodes.has(nodeNameOf(other.instance.registration) ?? ''),
     exposes: ({ untilMs }) => untilMs > latestMsOf(loss) + togetherMs,
   };

@@ -97,7 +97,7 @@ export function* collectingFacts({
     if (clause) updates++;
   }
 
-  for (const cause of chain.slice(-maxDependencies).map((each) => each.outage.loss)) {
+  for (const cause of chain.slice(-maxDependencies).flatMap((each) => each.outage?.loss ?? [])) {
     addLoss('change', cause);
     if (cause.release) add('change', cause.release.event, releaseClauseOf(cause.release));
   }

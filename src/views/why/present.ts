@@ -1,11 +1,9 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
 import type { Sliced } from '../../base/slices.ts';
-import { currentMs, hasMostlyFailed } from '../../model/causes/call-reports.ts';
-import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
+import type { Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { isServing } from '../../model/traffic.ts';
-import { hasCount, type Verdict, verdictText, workingText } from '../../model/verdict.ts';
+import { hasCount, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -18,13 +16,14 @@ import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { counted, quoted, timeOf } from './sentences.ts';
-import { shortlyMs } from './timeline.ts';
+import { counted, listOf, quoted, timeOf } from './sentences.ts';
 
 /** What the history says. Its `summary` has the recorded facts, and `period` follows the name of the service. */
 export interface Account extends Explanation {
   readonly period?: string;
   readonly suspects?: readonly string[];
+  /** Whether the suspects name a release of the last service in `cause_path`. */
+  readonly hasRootRelease?: boolean;
 }
 
 interface Present {
@@ -55,10 +54,8 @@ export function* answeringPresent(
   present: Present,
   { period, suspects = [], ...account }: Account,
 ): Sliced<Explanation> {
-  const { verdict, facts, inquiry, records, lasts } = present;
+  const { verdict, facts, inquiry, records } = present;
   const sinceMs = sinceMsOf(present);
-  const ofCalls = verdict.failing_calls && !lasts ? guessesFromCalls(present) : [];
-  const likely = [...new Set([...(account.likely_causes ?? []), ...ofCalls.map(({ cause }) => cause)])];
   // The guesses follow the facts about the dependencies, and come before the advice and the other environments.
   const [ownEnd, othersEnd] = (['dependency', 'environment'] as const).map((first) => {
     const at = facts.findIndex(({ kind }) => serviceFactKinds.indexOf(kind) >= serviceFactKinds.indexOf(first));
@@ -76,7 +73,6 @@ export function* answeringPresent(
     account.summary,
     ...texts.slice(ownEnd, othersEnd),
     ...suspects,
-    ...ofCalls.map(({ text }) => text),
     ...texts.slice(othersEnd),
     ...sentencesOnLocks(present),
   ];
@@ -85,7 +81,6 @@ export function* answeringPresent(
     ...account,
     summary: sentences.filter(Boolean).join(' '),
     ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : {}),
-    ...(likely[0] && { cause: likely[0], likely_causes: likely }),
     facts: [...account.facts, ...calls],
   };
 }
@@ -116,53 +111,18 @@ function headlineOf(
 ): string {
   const { service, environment } = inquiry;
   const { failing_calls } = verdict;
-  const count = hasCount(verdict) ? workingText(verdict) : '';
+  const count = hasCount(verdict) ? servingText(verdict) : '';
   const named = verdict.others && (verdict.state !== 'up' || count) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
-    const direction = failing_calls?.callers.length ? 'to' : 'from';
-    return `Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `: ${count}`}.`;
+    const { callers = [] } = failing_calls ?? {};
+    const calls = callers.length > 0 ? `Calls from ${listOf(callers)} to` : 'Calls from';
+    return `${calls} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `, while ${count}`}.`;
   }
   const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
   const isCalm = !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && !hasFacts;
   const calm = isCalm ? `, with no outage since ${timeOf(investigation.searchedMs)}` : '';
   return `${service} ${sinceMs ? `has been ${words} since ${timeOf(sinceMs)}` : `is ${words}${calm}`}${count && `: ${count}`}.`;
-}
-
-/** An instance with an alarm from callers has the same suspects as one that has failed a check. */
-function guessesFromCalls({ verdict, facts, records, inquiry }: Present): { cause: Cause; text: string }[] {
-  const { instances = [], since = '' } = verdict.failing_calls ?? {};
-  const own = facts.filter(({ environment }) => environment === verdict.environment);
-  if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return [];
-  const guesses: { cause: Cause; text: string }[] = [];
-  // The record keeps the last failure of an instance that works again, so a survivor is one without a current failure.
-  const { callReports, nowMs = 0 } = records.calls ?? {};
-  const heard = [...(callReports?.about(inquiry.service) ?? [])];
-  const failing = new Set(
-    heard.flatMap((each) => (hasMostlyFailed(each) && nowMs - each.atMs < currentMs ? each.id : [])),
-  );
-  const headerOf = (id = '') => records.catalog.service(inquiry.service)?.headerOf(id);
-  const { environment } = headerOf(instances[0])?.registration.metadata ?? {};
-  const survivors = heard.flatMap(({ id, lease_id, failures }) => {
-    const other = failing.has(id) ? undefined : headerOf(id);
-    const isComparable = other && isServing(other) && other.registration.metadata.environment === environment;
-    return isComparable && (failures > 0 || other.leaseId === lease_id) ? id : [];
-  });
-  const path = survivors.length > 0 ? undefined : own.findLast((fact) => fact.path)?.path;
-  if (path) {
-    const through = path.length > 2 ? ` (${path.join(' → ')})` : '';
-    guesses.push({
-      cause: 'dependency',
-      text: `The likely cause is ${path.at(-1)}, where the failing calls end${through}.`,
-    });
-  }
-  const { event } = own.find(({ release }) => release)?.release ?? {};
-  const hasVersion = (id: string): boolean =>
-    headerOf(id)?.registration.version === event?.instance.registration.version;
-  const hasSurvivor = survivors.some(hasVersion);
-  if (event && Math.abs(Date.parse(since) - event.atMs) <= shortlyMs && instances.every(hasVersion) && !hasSurvivor)
-    guesses.push({ cause: 'release', text: `That release ${path ? 'can also be the' : 'is the likely'} cause.` });
-  return guesses;
 }
 
 function sentencesOnLocks({ claims, inquiry: { service: name } }: Present): readonly string[] {

@@ -191,13 +191,16 @@ export function releaseClauseOf({ event, previousVersion }: Release): string {
 
 /** Describes a change of an instance's registration or weight. It returns `null` for any other event. */
 export function updateClauseOf(event: RegistryEvent): string | null {
-  const { type, instance, previous } = event;
-  if (type !== 'updated' || !previous) return null;
+  const fields = changedFieldsOf(event);
+  if (fields.length === 0) return null;
+  return `instance ${labelOf(event.instance)} got a change of its ${listOf(fields)}${byWhom(event)}`;
+}
+
+export function changedFieldsOf({ type, instance, previous }: RegistryEvent): string[] {
+  if (type !== 'updated' || !previous) return [];
   const fields: string[] = (['interfaces', 'metadata', 'checks', 'ttl'] as const).filter(
     (field) => JSON.stringify(instance.registration[field]) !== JSON.stringify(previous.registration[field]),
   );
   const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
-  if (weight !== previousWeight) fields.push('weight');
-  if (fields.length === 0) return null;
-  return `instance ${labelOf(instance)} got a change of its ${listOf(fields)}${byWhom(event)}`;
+  return weight === previousWeight ? fields : [...fields, 'weight'];
 }

@@ -9,7 +9,7 @@ import type { FoundFact } from '../facts/scene.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { Suspect } from './contrast.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, isCrash, type Loss, nameOf } from './losses.ts';
+import { earliestMsOf, isCrash, type Loss, nameOf, type Release } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { listOf, quoted, refusalClauseOf, releaseClauseOf, removalClauseOf, sentence, timeOf } from './sentences.ts';
 import { fellInMassSilence } from './shared-silence.ts';
@@ -102,13 +102,31 @@ function sentenceOnPresumption({ outage: { loss }, own, clusterEvents, facts }: 
 
 /** Returns the sentences on what failed at the same time, and on the suspects. A cause is only ever called likely. */
 export function sentencesOnSuspects(story: Story): string[] {
+  const { loss } = story.outage;
+  const guesses = { ...story, service: nameOf(loss), earliestMs: earliestMsOf(loss), release: loss.release };
+  return [...sentencesOnOthers(story), ...sentencesOnGuesses(guesses)];
+}
+
+/** The suspects of an outage or of failing calls. */
+export interface Guesses extends RegistryFacts, Pick<Story, 'chain' | 'suspects' | 'facts'> {
+  readonly service: string;
+  /** The trouble did not begin before this time. */
+  readonly earliestMs: number;
+  readonly release: Release | undefined;
+}
+
+export function pathOf({ service, chain }: Pick<Guesses, 'service' | 'chain'>): string[] {
+  return [service, ...chain.flatMap((each) => [...each.through, each.service])];
+}
+
+export function sentencesOnGuesses(story: Guesses): string[] {
   const { suspects, chain, facts } = story;
   const root = chain.at(-1);
   const likely = suspects.find(({ against }) => !against);
-  const isReleaseStated = facts.some(
-    ({ release }) => release?.event.revision === story.outage.loss.release?.event.revision && release,
-  );
-  const guesses = suspects.flatMap((suspect) => {
+  // "That release" means the last one that the facts state.
+  const latest = facts.findLast(({ seen }) => seen === 'release')?.release;
+  const isReleaseStated = latest && latest.event.revision === story.release?.event.revision;
+  return suspects.flatMap((suspect) => {
     const { cause, clause, against } = suspect;
     if (cause === 'dependency' && root) return sentencesOnDependency(story, root);
     const stated = facts.find(
@@ -120,7 +138,6 @@ export function sentencesOnSuspects(story: Story): string[] {
     if (against) return sentence(`${subject} may not be the cause, because ${against}`);
     return sentence(`${subject} ${suspect === likely ? 'is the likely cause' : 'can also be the cause'}`);
   });
-  return [...sentencesOnOthers(story), ...guesses];
 }
 
 function sentencesOnOthers({ together, suspects, chain, region, silence, facts }: Story): string[] {
@@ -138,15 +155,17 @@ function sentencesOnOthers({ together, suspects, chain, region, silence, facts }
   return others.length > 0 ? [`Instances of ${listOf(others.sort())} failed at about the same time${where}.`] : [];
 }
 
-function sentencesOnDependency(story: Story, root: FailedDependency): string[] {
-  const { chain, outage } = story;
-  const path = [nameOf(outage.loss), ...chain.flatMap((each) => [...each.through, each.service])];
-  const subject = `its dependency ${root.service}${path.length > 2 ? ` (${path.join(' → ')})` : ''}`;
+function sentencesOnDependency(story: Guesses, root: FailedDependency): string[] {
+  const path = pathOf(story);
+  const through = path.length > 2 ? ` (${path.join(' → ')})` : '';
+  // The reports of one caller cannot tell whether the called service is at fault, or the way to it.
+  if (root.link) return [`The likely cause is that calls from ${root.link.caller} to ${root.service} fail${through}.`];
+  const subject = `its dependency ${root.service}${through}`;
   const { clause, gap, refusal } = ownCauseOf(root.outage, story);
   const { release, instance } = root.outage.loss;
   const before = gap ? gapClauseOf(gap) : release && `its ${releaseClauseOf(release)}`;
   // A failure is noticed only at the next heartbeat or probe, so the recorded times need not show the order.
-  const isUnordered = earliestMsOf(root.outage.loss) > earliestMsOf(outage.loss);
+  const isUnordered = earliestMsOf(root.outage.loss) > story.earliestMs;
   return [
     sentence(
       isUnordered

@@ -55,7 +55,7 @@ test('every report shows who saw which instance fail', async () => {
   const text = '20 of 20 calls from portal and shop to billing-1 got 503. billing-2 answers them.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
-    `Calls to billing have been failing since TIME: 1 of 2 instances is working. ${text}`,
+    `Calls from portal and shop to billing have been failing since TIME, while 2 instances are serving. ${text}`,
   );
   expect(renderOverview(overview, false)).toContain(text);
   expect(remarksOf(verdict)).toEqual([text]);
@@ -115,7 +115,7 @@ test('why follows the failing calls to the deepest failing service, which ranks 
   report('billing', { 'stock-1': 'timeout' });
   const { cause, summary } = await whyOf(world, 'shop');
   expect(cause, summary).toBe('dependency');
-  expect(summary).toContain('The likely cause is stock, where the failing calls end (shop → billing → stock).');
+  expect(summary).toContain('The likely cause is that calls from billing to stock fail (shop → billing → stock).');
   expect(problems()[0]).toBe('stock failing_calls');
 });
 

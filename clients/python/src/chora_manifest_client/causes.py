@@ -81,6 +81,22 @@ class ServiceFact(_ServiceFactBase, total=False):
     at: str
     #: The environment of the verdict to which the fact belongs.
     environment: str
+    #: What the fact rests on, such as ``crash`` or ``calls``. A later release can add values.
+    seen: str
+    #: The service that the fact is about, if that is another one than the service of the report.
+    service: str
+    #: The ids of at most 20 instances that the fact is about, and the number of all.
+    instances: List[str]
+    instances_total: int
+    #: At most 20 services that have reported the calls.
+    callers: List[str]
+    #: The attempts at those instances in the latest reports, and how many of them have failed.
+    calls: int
+    failures: int
+    #: The node or the address that the failing instances share.
+    host: str
+    #: When an outage ended.
+    until: str
 
 
 class Expectation(TypedDict):
@@ -182,6 +198,8 @@ class Explanation(_ExplanationBase, total=False):
     cause: str
     #: The guesses that no fact speaks against. The first one is the cause. The key is absent without any.
     likely_causes: List[str]
+    #: If a dependency is a likely cause, these are the services from this one to that dependency.
+    cause_path: List[str]
     #: This time is absent if there was no outage, or if the outage began before the history.
     began_at: str
     #: This time is absent while the outage lasts.

@@ -45,6 +45,10 @@ export const causeSchemas = {
       .array(z.enum(causes))
       .optional()
       .describe('The guesses that no fact speaks against. The first one is the cause. Absent without any.'),
+    cause_path: z
+      .array(z.string())
+      .optional()
+      .describe('The services from this one to the dependency that is a likely cause. Absent without one.'),
     facts: z.array(fact).describe('The recorded facts, oldest first.'),
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
     leaders,

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type ServiceFact, serviceFactKinds } from '../../../model/causes/service-facts.ts';
+import { observations, type ServiceFact, serviceFactKinds } from '../../../model/causes/service-facts.ts';
 import { environments } from '../../../model/environment-names.ts';
 import { instanceId } from '../../../model/validation/registration-schemas.ts';
 import {
@@ -60,7 +60,7 @@ const vacancyGroup = fieldsOf<VacancyGroup>()({
 });
 
 const failingCalls = fieldsOf<FailingCalls>()({
-  since: timestamp.describe('When the first of these reports arrived.'),
+  since: timestamp.describe('When the first of these reports arrived. A restart or a release does not move it.'),
   text: z.string().describe('Who saw what, in sentences.'),
   calls: count.describe('Number of attempts in the latest reports.'),
   failures: count.describe('Number of those attempts that have failed.'),
@@ -70,6 +70,14 @@ const failingCalls = fieldsOf<FailingCalls>()({
   unreached: z
     .array(z.string())
     .describe('At most 20 services of which a process of this service reaches no instance.'),
+  steady: z
+    .array(z.object({ instance: instanceId, since: timestamp }))
+    .optional()
+    .describe('Since when the sites of those instances have failed at the present rate, also before a restart.'),
+  total: z
+    .boolean()
+    .optional()
+    .describe('True if nearly all reported calls to all serving instances fail, and every declared dependent reports.'),
 });
 
 const inOneEnvironment = {
@@ -130,6 +138,15 @@ export const serviceFacts = z
       text: z
         .string()
         .describe('The fact in sentences. It can contain text from clients, such as the output of a check.'),
+      seen: z.enum(observations).optional().describe('What the fact rests on. A later release can add values.'),
+      service: z.string().optional().describe('The service that the fact is about, if that is another service.'),
+      instances: z.array(z.string()).optional().describe('The ids of at most 20 instances that the fact is about.'),
+      instances_total: count.optional().describe('Number of the instances that the fact is about.'),
+      callers: z.array(z.string()).optional().describe('At most 20 services that have reported the calls.'),
+      calls: count.optional().describe('Number of attempts at those instances in the latest reports.'),
+      failures: count.optional().describe('Number of those attempts that have failed.'),
+      host: z.string().optional().describe('The node or the address that the failing instances share.'),
+      until: timestamp.optional().describe('When an outage ended.'),
     }),
   )
   .optional();

@@ -18,13 +18,13 @@ import { isElecting } from '../../parts/cluster/election.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
+import { markedSteps, type ServingStep } from '../../parts/marked-steps.ts';
 import { Links } from '../../parts/short-name.tsx';
 import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { type ServingStep, workingSteps } from '../../parts/working-steps.ts';
 import { linkTo } from '../../route.ts';
-import { breaksDependents, summaryOf } from '../problem-summary.ts';
+import { breaksDependents, impactOf, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { ProblemFacts } from './overview-facts.tsx';
 import { VanishedText } from './overview-notes.tsx';
@@ -296,13 +296,19 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
 /** Lists the services that depend on the failing service. */
 function Impact({ problem }: { readonly problem: Problem }) {
   const { dependents, dependents_total: total } = problem;
-  if (total === 0) return <>No other service needs it.</>;
+  const { broken, atRisk } = impactOf(problem);
+  if (total === 0 && broken.length === 0) return <>No other service needs it.</>;
   const others = total - dependents.length;
   return (
     <>
-      {breaksDependents(problem) ? 'Breaks ' : 'At risk: '}
-      <Links page="services" names={dependents} />
-      {others > 0 && ` and ${count(others)} more`}
+      {broken.length > 0 && 'Breaks '}
+      <Links page="services" names={broken} />
+      {atRisk.length > 0 && `${broken.length > 0 ? '. ' : ''}At risk: `}
+      <Links page="services" names={atRisk} />
+      {others > 0 &&
+        (atRisk.length === 0 && problem.verdict?.failing_calls
+          ? `. At risk: ${count(others)} more`
+          : ` and ${count(others)} more`)}
       {isDownInProduction(problem) && ' in production. The list covers all environments'}.
     </>
   );
@@ -340,7 +346,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 /** Plots how many instances served in the last 30 minutes. Only the part since the problem began is coloured. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
   const { up_history, since, verdict } = problem;
-  const history = workingSteps(
+  const history = markedSteps(
     up_history.map(({ at, up }) => ({ atMs: Date.parse(at), serving: up })),
     verdict,
   );

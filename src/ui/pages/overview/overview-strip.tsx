@@ -7,8 +7,8 @@ import {
   isOutage,
   shareText,
   shownVerdict,
+  unalarmedCount,
   verdictOfProblem,
-  workingCount,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
@@ -109,7 +109,7 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
   const shown = services.map((service) => {
     const { name, instances } = service;
-    const [up, unhealthy] = [workingCount(service), service.instances_unhealthy + failingCount(service)];
+    const [up, unhealthy] = [unalarmedCount(service), service.instances_unhealthy + failingCount(service)];
     const missing = removedFrom.get(name) ?? 0;
     const problem = problemOf.get(name);
     const title = problem ? titleOf(problem) : `${name}: ${shareText(service, instances)}`;

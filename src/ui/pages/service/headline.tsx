@@ -3,9 +3,9 @@ import { belowMinimumText } from '../../../model/drains/minimum-texts.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
-import { usualOf, workingText } from '../../../model/verdict.ts';
+import { countClause, usualOf } from '../../../model/verdict.ts';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
-import { servingCount, shownVerdict, verdictOfService, workingCount } from '../../parts/shown-verdict.ts';
+import { servingCount, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
 import { countOf } from '../problem-summary.ts';
 
@@ -47,5 +47,9 @@ function countsOf(summary: ServiceSummary): string {
   // The facts have the counts of the other environments.
   if (verdict?.others && verdict.needs_attention) return countOf(verdict);
   const usual = Math.max(instances, verdict ? usualOf(verdict) : 0);
-  return workingText({ serving, served_before: usual > serving ? usual : undefined }, workingCount(summary));
+  return countClause({
+    serving,
+    served_before: usual > serving ? usual : undefined,
+    failing_calls: verdict?.failing_calls,
+  });
 }

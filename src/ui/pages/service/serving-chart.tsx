@@ -4,9 +4,9 @@ import type { Verdict } from '../../../model/verdict.ts';
 import { nowMs } from '../../live/clock.ts';
 import { isLost, shownAtMs } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
+import { markedSteps, stepsFrom } from '../../parts/marked-steps.ts';
 import { clockOffsetMs, clockTime, exactDuration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { stepsFrom, workingSteps } from '../../parts/working-steps.ts';
 import { servingSteps } from './serving-steps.ts';
 import './serving-chart.css';
 
@@ -23,16 +23,15 @@ interface ServingChartProps {
   readonly verdict: Verdict | undefined;
 }
 
-/** Plots how many instances of a service have served. Those with an alarm from callers do not count. */
+/** Plots how many instances of a service have served. The time of an alarm from callers has another colour. */
 export function ServingChart({ name, instances, verdict }: ServingChartProps) {
   const { value: history } = useView('history', [{ services: [name], limit: maxChanges }]);
   const known = useMemo(() => (history ? servingSteps(instances, history) : []), [instances, history]);
   const clockMs = (isLost.value ? shownAtMs.value : nowMs.value) + clockOffsetMs.value;
   const endMs = Math.max(clockMs, known.at(-1)?.atMs ?? 0);
   const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? maxSeconds;
-  const steps = stepsFrom(endMs - seconds * 1_000, workingSteps(known, verdict));
+  const steps = stepsFrom(endMs - seconds * 1_000, markedSteps(known, verdict));
   const latest = steps.at(-1);
-  const word = latest?.hasFailingCalls ? 'Working' : 'Serving';
   // Each environment has its own minimum, so no line fits the sum of several environments.
   const minimum = verdict?.others ? 0 : (verdict?.min_up ?? 0);
   const peak = Math.max(0, ...steps.map(({ serving }) => serving));
@@ -43,12 +42,12 @@ export function ServingChart({ name, instances, verdict }: ServingChartProps) {
     <section class="serving-chart">
       <div class="heading">
         <h2>
-          {word}
+          Serving
           {verdict?.others && ' in all environments'}
         </h2>
         <span class="soft">{summary}</span>
       </div>
-      <div class="serving-plot soft" role="img" aria-label={`${word} instances in the last ${exactDuration(seconds)}`}>
+      <div class="serving-plot soft" role="img" aria-label={`Serving instances in the last ${exactDuration(seconds)}`}>
         {steps.map(({ atMs, serving, hasFailingCalls }, i) => (
           <i
             key={i}

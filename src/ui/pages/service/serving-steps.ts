@@ -1,7 +1,7 @@
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { isServing } from '../../../model/traffic.ts';
-import type { ServingStep } from '../../parts/working-steps.ts';
+import type { ServingStep } from '../../parts/marked-steps.ts';
 
 /**
  * Replays the changes of a service, and returns how many of its instances served, oldest first. The steps begin no

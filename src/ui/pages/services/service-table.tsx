@@ -13,10 +13,11 @@ import {
   failingCount,
   isOutage,
   type ShownVerdict,
+  servingCount,
   shownVerdict,
+  unalarmedCount,
   verdictOfProblem,
   verdictOfService,
-  workingCount,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { Since } from '../../parts/time.tsx';
@@ -57,17 +58,17 @@ const columns: Readonly<Record<string, Column>> = {
   },
   up: {
     title: 'Serving',
-    explanation: 'Instances that get traffic, apart from those that fail their callers.',
+    explanation: 'Instances that get traffic.',
     class: 'number',
     // Services that partly serve sort by their share, which is below 1. Services with instances that serve but have not
     // reported since a restart follow. Fully healthy services come last, by their number of instances.
     key: (service, removed) => {
-      const [serving, all] = [workingCount(service), service.instances + removed];
+      const [serving, all] = [unalarmedCount(service), service.instances + removed];
       if (serving !== all) return serving / all;
       return service.instances_unknown > 0 ? 1 : 1 + all;
     },
-    show: ({ instances, instances_unknown }, { removed, serving, colour }) =>
-      serving === instances + removed ? (
+    show: ({ instances, instances_unknown }, { removed, serving, failing, colour }) =>
+      serving === instances + removed && failing === 0 ? (
         count(instances)
       ) : serving === 0 && instances_unknown === instances + removed ? (
         // Instances are `unknown` after a restart of the cluster, and clients still call them. "0 of 3" would look like
@@ -94,8 +95,8 @@ const columns: Readonly<Record<string, Column>> = {
       const failed = service.instances_unhealthy + failing;
       const unhealthy = Math.min(maxStrokes, failed);
       const missing = Math.min(maxStrokes - unhealthy, removed);
-      const unknown = Math.min(maxStrokes - unhealthy - missing, Math.max(0, instances - serving - failed));
-      const up = Math.min(maxStrokes - unhealthy - missing - unknown, serving);
+      const unknown = Math.min(maxStrokes - unhealthy - missing, Math.max(0, instances - serving + failing - failed));
+      const up = Math.min(maxStrokes - unhealthy - missing - unknown, serving - failing);
       return (
         <span class="drawn">
           <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} isDown={icon === 'down'} />
@@ -339,7 +340,7 @@ interface ServiceCellsProps {
 function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
   const { icon, text, colour } = shownVerdict(verdictIn(verdictOfService(service, problem), environment));
-  const serving = workingCount(service, environment);
+  const serving = servingCount(service, environment);
   const failing = failingCount(service, environment);
   const strokes = strokesOf(service, removed, maxStrokes);
   return useMemo(

@@ -11,9 +11,9 @@ import {
   shareText,
   shownCallsOfId,
   shownVerdict,
+  unalarmedCount,
   verdictOfProblem,
   verdictOfService,
-  workingCount,
 } from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
 import { counted } from '../words.ts';
@@ -242,7 +242,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
   const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
-  const isPartlyUp = !hit.isForTask && service && workingCount(service) < all;
+  const isPartlyUp = !hit.isForTask && service && unalarmedCount(service) < all;
   return (
     <>
       {icon ? (

@@ -5,19 +5,16 @@ import { failingCount } from './shown-verdict.ts';
 export interface ServingStep {
   readonly atMs: number;
   readonly serving: number;
-  /** True if the number omits instances that fail their callers. */
+  /** True if some of these instances had an alarm from callers. */
   readonly hasFailingCalls?: true;
 }
 
-/** Subtracts the instances with an alarm from callers, from the time of the first report. The history has no reports. */
-export function workingSteps(steps: readonly ServingStep[], verdict: Verdict | undefined): readonly ServingStep[] {
-  const failing = failingCount({ verdict });
-  if (failing === 0) return steps;
+/** Marks the steps since calls have been failing. The instances still serve, and may answer other callers. */
+export function markedSteps(steps: readonly ServingStep[], verdict: Verdict | undefined): readonly ServingStep[] {
+  if (failingCount({ verdict }) === 0) return steps;
   const sinceMs = Math.min(...failingCallsOf(verdict).map(({ since }) => Date.parse(since)));
-  const lowered = stepsFrom(sinceMs, steps).map(
-    ({ atMs, serving }) => ({ atMs, serving: Math.max(0, serving - failing), hasFailingCalls: true }) as const,
-  );
-  return [...steps.filter(({ atMs }) => atMs < sinceMs), ...lowered];
+  const marked = stepsFrom(sinceMs, steps).map((step) => ({ ...step, hasFailingCalls: true }) as const);
+  return [...steps.filter(({ atMs }) => atMs < sinceMs), ...marked];
 }
 
 /** Returns the steps from a time on. The step that spans this time begins there. */
