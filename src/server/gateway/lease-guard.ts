@@ -17,7 +17,17 @@ const checkEveryMs = 250;
 const retryMs = 1_000;
 
 /** A member that hangs gets half of this time. The call then moves to another member, and later heartbeats follow it. */
-const timeoutMs = 2_000;
+const usualTimeoutMs = 2_000;
+
+/**
+ * A starved gateway can need seconds just to send a call. A timeout would cancel that call unsent and replace the connection,
+ * and each later call would then time out while its connection opens.
+ */
+const starvedTimeoutMs = 30_000;
+
+/** Ticks are due every 100 ms. After a gap of this length between two of them, the gateway counts as starved for a while. */
+const lateTickMs = 250;
+const starvedForMs = 5_000;
 
 /** A lease without a heartbeat for this long is forgotten. A lease that lasts longer outlasts a busy gateway anyway. */
 const forgetAfterMs = 10 * 60_000;
@@ -58,6 +68,8 @@ export class LeaseGuard {
   #size = 0;
   #lastNumber = 0;
   #checkedAtMs = 0;
+  #tickedAtMs = 0;
+  #starvedUntilMs = 0;
 
   constructor(backlog: Backlog, clock: Pick<Clock, 'monotonicMs'>, call: CallMembers) {
     this.#backlog = backlog;
@@ -140,6 +152,8 @@ export class LeaseGuard {
   /** Call this after each tick of the backlog. */
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#tickedAtMs >= lateTickMs) this.#starvedUntilMs = nowMs + starvedForMs;
+    this.#tickedAtMs = nowMs;
     if (nowMs - this.#checkedAtMs < checkEveryMs) return;
     this.#checkedAtMs = nowMs;
     for (const [authToken, leases] of this.#byToken) {
@@ -180,6 +194,7 @@ export class LeaseGuard {
       const delay_ms = Math.min(maxMs, Math.floor(nowMs - lease.sinceMs) - silent_ms);
       return { ...lease.target, silent_ms, delay_ms };
     });
+    const timeoutMs = nowMs < this.#starvedUntilMs ? starvedTimeoutMs : usualTimeoutMs;
     let waitsMs: readonly number[] = [];
     try {
       waitsMs = (await this.#call<ExtendLeasesResponse>('ExtendLeases', { leases: delayed }, { authToken, timeoutMs }))

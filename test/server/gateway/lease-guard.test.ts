@@ -3,6 +3,7 @@ import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
@@ -85,6 +86,31 @@ test('a gateway that keeps up sends nothing, and a short delay extends no lease'
   await pass(3_000);
   expect(calls).not.toEqual([]);
   expect(await statuses()).toEqual({ dead: 'unhealthy' });
+});
+
+test('a starved gateway extends its leases even if it needs more than a second to send a call', async () => {
+  const sendingMs = 1_200;
+  const unsent: { atMs: number; send: () => void }[] = [];
+  guard = new LeaseGuard(backlog, { monotonicMs: () => nowMs }, (method, request, { timeoutMs = 0, ...rest }) => {
+    // The first attempt of a call gets half of its time.
+    if (timeoutMs / 2 < sendingMs) return Promise.reject(new RegistryError('service_unavailable', 'Too late.'));
+    return new Promise((resolve) => {
+      const send = () => calls.push(channel.call<never>(method, request, rest).then(resolve));
+      unsent.push({ atMs: nowMs + sendingMs, send });
+    });
+  });
+  await register('behind');
+  backlog.enter('fleet');
+  // The gateway's timer runs only every 600 ms.
+  while (nowMs < 20_000) {
+    nowMs += 600;
+    await registry.advance(400);
+    backlog.tick(600);
+    while (unsent[0] && unsent[0].atMs <= nowMs) unsent.shift()?.send();
+    guard.tick();
+    await Promise.all(calls);
+  }
+  expect((await client.history({ services: ['web'] })).changes).toHaveLength(1);
 });
 
 test('an instance that has expired does not come back', async () => {
