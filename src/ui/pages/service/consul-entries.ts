@@ -14,19 +14,10 @@ export interface ConsulEntry {
 /** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many. */
 const maxNames = 5;
 
-/** `toRegistration` in `consul/mapping.ts` ends each id, and each name that is too long, with this hash. */
+/** `toRegistration` in `consul/mapping.ts` ends each id with this hash. */
 const hashAtEnd = /-[0-9a-f]{12}$/;
 
-function hasNativeName(consulName: string, name: string): boolean {
-  const cleaned = consulName.toLowerCase().replace(/[^a-z0-9-]/g, '-');
-  const isShortened = cleaned.length > name.length && hashAtEnd.test(name);
-  return isShortened ? cleaned.startsWith(name.replace(hashAtEnd, '')) : cleaned === name;
-}
-
-async function readEntries(name: string): Promise<readonly ConsulEntry[]> {
-  const all = Object.keys(await askMember<object>({ method: 'GET', path: '/v1/catalog/services' }));
-  // Consul's API ignores the letter case of a name, so two spellings would return the same instances twice.
-  const names = new Set(all.filter((each) => hasNativeName(each, name)).map((each) => each.toLowerCase()));
+async function readEntries(names: ReadonlySet<string>): Promise<readonly ConsulEntry[]> {
   const read = (each: string) =>
     askMember<ConsulEntry[]>({ method: 'GET', path: `/v1/health/service/${encodeURIComponent(each)}` });
   return (await Promise.all([...names].slice(0, maxNames).map(read))).flat();
@@ -41,8 +32,9 @@ export function useConsulEntries(name: string, instances: readonly InstanceRecor
   const fromConsul = instances?.filter(mayBeFromConsul) ?? [];
   const revision = fromConsul.reduce((latest, each) => Math.max(latest, each.revision), 0);
   const key = fromConsul.length > 0 ? `${name} ${fromConsul.length} ${revision}` : null;
-  const entries = useResponse(key, () => readEntries(name)) ?? [];
+  const names = new Set(fromConsul.map(({ consul_name = name }) => consul_name));
+  const entries = useResponse(key, () => readEntries(names)) ?? [];
   // Consul's API also lists native instances, which it shows under their native ids.
   const nativeIds = new Set(entries.length > 0 ? instances?.map(({ id }) => id) : []);
-  return entries.filter(({ Service }) => hasNativeName(Service.Service, name) && !nativeIds.has(Service.ID));
+  return entries.filter(({ Service }) => names.has(Service.Service.toLowerCase()) && !nativeIds.has(Service.ID));
 }
