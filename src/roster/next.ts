@@ -27,7 +27,13 @@ export type Input = { readonly atMs: number } & (
       readonly isAlive: boolean;
     } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
-  | { readonly type: 'absence'; readonly seen: InstanceObservation; readonly hasServed: boolean }
+  | {
+      readonly type: 'absence';
+      readonly seen: InstanceObservation;
+      readonly hasServed: boolean;
+      /** The time of its last heartbeat. It is absent if the instance sends none, and below `serversLevel`. */
+      readonly heartbeatMs?: number | undefined;
+    }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
   | { readonly type: 'eviction'; readonly seen: InstanceObservation }
   /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
@@ -38,6 +44,8 @@ export type Input = { readonly atMs: number } & (
   | { readonly type: 'expect'; readonly count: number; readonly revision: number }
   | { readonly type: 'time' }
 );
+
+type Absence = Extract<Input, { type: 'absence' }>;
 
 /** Returns whether an instance with another id seems to serve at the same site. */
 export type HasTwin = (roster: Roster, occupant: Occupant) => boolean;
@@ -53,7 +61,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
     case 'arrival':
       return arrive(roster, input, hasTwin, isRefined);
     case 'absence':
-      if (input.hasServed) leave(roster, input.seen, isRefined);
+      if (input.hasServed) leave(roster, input, hasTwin, isRefined);
       else follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
@@ -118,15 +126,30 @@ function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy
 }
 
 /** Rule 2: the instance uses up a surplus, or else opens a vacancy. */
-function leave(roster: Roster, seen: InstanceObservation, isRefined: boolean): void {
+function leave(roster: Roster, absence: Absence, hasTwin: HasTwin, isRefined: boolean): void {
+  const { seen, heartbeatMs } = absence;
   roster.serving--;
   roster.isLongRunning ||= seen.atMs >= roster.servingSinceMs + lapseMs; // Rule 8.
   if (isFailure(seen) || (seen.wasBrief && !seen.drain)) countFailure(roster, seen); // Rule 7.
+  if (takeSurplusFromDrain(roster, absence, hasTwin)) return;
   // An instance in a safe restart returns, and would then be surplus for another ten minutes.
   const keepsSurplus = isRefined && seen.drain && seen.drain !== 'other' && roster.surplus.length <= roster.serving;
   const hadSurplus = !keepsSurplus && (roster.surplus.pop() ?? 0) > seen.atMs;
   if (!hadSurplus) roster.open(vacancyAfter(undefined, seen));
-  else if (isFailure(seen)) roster.notes.set({ of: seen });
+  else if (isFailure(seen) || (heartbeatMs !== undefined && seen.fate === 'drained')) roster.notes.set({ of: seen });
+}
+
+/**
+ * Rule 2: a killed process seems to serve beside its successor, which is surplus until the silence is noticed. If a drain
+ * has used up that surplus meanwhile, the vacancy belongs to the drained instance.
+ */
+function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, hasTwin: HasTwin): boolean {
+  if (heartbeatMs === undefined || seen.fate !== 'unhealthy' || !isFailure(seen)) return false;
+  const drained = roster.notes.newest()?.of;
+  if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs || !hasTwin(roster, seen)) return false;
+  roster.notes.delete(drained.id);
+  roster.open(vacancyAfter(undefined, drained));
+  return true;
 }
 
 /** Rule 8 keeps the last minimum. An instance that leaves after a retirement (rule 9) does not bring it back. */
