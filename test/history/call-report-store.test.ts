@@ -100,3 +100,30 @@ test('a new alarm is passed on first', () => {
   record.add(report('i-1999'), 'x', 10_000);
   expect(record.takeGossip(10_000)[0]?.callerId).toBe('i-1999');
 });
+
+test('other members learn of a shortage of the caller, also beside an earlier failure', () => {
+  const [one, other] = [new CallReportStore(), new CallReportStore()];
+  const { caller, instances } = report('a', 0);
+  const unsent = { unsent: 9, shortage: 'ports' } as const;
+  one.add(report('a'), 'x', 0);
+  one.add({ caller, instances: instances.map((each) => ({ ...each, calls: 0, ...unsent })) }, 'x', 10_000);
+  other.heard(one.takeGossip(10_000), 10_000);
+  expect(other.about('billing')).toMatchObject([{ ...unsent, reportedMs: 10_000, atMs: 0 }]);
+});
+
+test('a period counts repeated gossip once, and is forgotten after an hour without failures', () => {
+  const [one, other] = [new CallReportStore(), new CallReportStore()];
+  for (const nowMs of [0, 10_000]) {
+    one.add(report('a'), 'x', nowMs);
+    for (let i = 0; i < 3; i++) other.heard(one.takeGossip(nowMs), nowMs);
+  }
+  expect(other.periodsOf('billing', 'instance')).toMatchObject([{ sinceMs: 0, atMs: 10_000, failures: 20 }]);
+  other.takeGossip(3_620_000);
+  expect(other.periodsOf('billing', 'instance')).toEqual([]);
+});
+
+test('the periods of invented callers take a bounded room', () => {
+  const record = new CallReportStore();
+  for (let i = 0; i < 500; i++) record.add(report('a', 10, `caller-${i}`), 'x', i);
+  expect(record.periodsOf('billing', 'service')).toHaveLength(200);
+});

@@ -4,7 +4,7 @@ import { describeInBrowser, expectAccessible, headline, openUi } from './browser
 import { instancesOf, startWith } from './registry.ts';
 
 describeInBrowser('a service that fails its callers', () => {
-  it('is red if no instance works, and amber otherwise, and no page repeats the numbers', async () => {
+  it('is red if all calls of all its dependents fail, and amber otherwise, and no page repeats the numbers', async () => {
     await using registry = await startWith([
       ...instancesOf('shop', 2, { metadata: { dependencies: ['stock'] } }),
       ...instancesOf('stock', 2),
@@ -44,14 +44,14 @@ describeInBrowser('a service that fails its callers', () => {
     await open('/services', 'stock is failing calls');
     await expectIcons('table.services tbody', ['bad', 'warn']);
 
-    await open('/services/stock', '0 of 2 instances are working.');
+    await open('/services/stock', '2 of 2 instances fail calls from shop.');
     await expectIcons('.service-instances tbody', ['bad', 'bad']);
-    await page.getByText('0 now, 2 at the peak').waitFor();
+    await page.getByText('2 now, 2 at the peak').waitFor();
     await page.locator('.why.severe').waitFor();
     expect(await countOf(/1234 of 1234/g)).toBe(1);
     await expectAccessible(page);
 
-    await open('/services/shop', '1 of 2 instances is working.');
+    await open('/services/shop', '1 of 2 instances fails calls from edge.');
     await expectIcons('.service-instances tbody', ['warn', 'live']);
     expect(page.errors).toEqual([]);
   });

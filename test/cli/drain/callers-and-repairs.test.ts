@@ -23,6 +23,13 @@ function alarm(instances: readonly string[], total = instances.length): Partial<
   return { failing_calls: { ...calls, instances, instances_total: total } };
 }
 
+function steadyAlarm(instances: readonly string[], since: string): Partial<EnvironmentVerdict> {
+  const { failing_calls } = alarm(instances);
+  return {
+    failing_calls: failing_calls && { ...failing_calls, steady: instances.map((instance) => ({ instance, since })) },
+  };
+}
+
 /** Restarts an instance, and resolves just after it is in use again. */
 async function restart(id: string): Promise<void> {
   const run = registry.start({ id, request: { force: true } });
@@ -72,6 +79,40 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
     addPeer('b-4');
     if (isRestarted) await restart('b-2');
     judge(alarm(['b-2']));
+    const run = start();
+    await pass(60_000);
+    expect(run.commands).toBe(commands);
+  });
+
+  it.each([
+    ['goes on', 'before', 1],
+    ['waits', 'after', 0],
+  ])(
+    '%s with room to spare, if the calls to a peer have failed alike since %s its restart',
+    async (_, when, commands) => {
+      addPeer('b-4');
+      const before = registry.now;
+      await pass(1_000);
+      await restart('b-2');
+      await pass(1_000);
+      judge(steadyAlarm(['b-2'], when === 'before' ? before : registry.now));
+      const run = start();
+      await pass(60_000);
+      expect(run.commands).toBe(commands);
+    },
+  );
+
+  it.each([
+    ['waits', ['b-2'], 0],
+    ['goes on', ['b-1', 'b-2'], 1],
+  ])('%s if calls to %j have failed since the first of two restarts of b-2', async (_, failing, commands) => {
+    addPeer('b-4');
+    await restart('b-2');
+    await pass(1_000);
+    const since = registry.now;
+    await pass(1_000);
+    await restart('b-2');
+    judge(steadyAlarm(failing, since));
     const run = start();
     await pass(60_000);
     expect(run.commands).toBe(commands);

@@ -5,23 +5,13 @@ import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
-import { CallReportStore } from '../../../src/history/call-report-store.ts';
 import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import { serves } from '../../../src/model/verdict.ts';
 import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
-import { findingVerdict, type Records } from '../../../src/views/verdict/index.ts';
+import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
+import { CalledWorld } from './called-world.ts';
 import { readsOf, whyOf } from './reporters.ts';
-import { World } from './world.ts';
-
-/** Only the member's clock advances here, because reports make no entry in the log. */
-class CalledWorld extends World {
-  readonly calls = { callReports: new CallReportStore(), nowMs: this.wallMs };
-
-  override get records(): Records {
-    return { ...super.records, calls: this.calls };
-  }
-}
 
 let world: CalledWorld;
 beforeEach(() => {
@@ -69,7 +59,6 @@ test('every report shows who saw which instance fail', async () => {
 
 test('why names a release whose instances fail their callers, unless one of them works', async () => {
   world.wait(3_600);
-  world.calls.nowMs = world.wallMs;
   for (const id of ['billing-1', 'billing-2']) world.start(`billing/${id}`, { version: '2.0.0' });
   report('shop', { 'billing-1': '500', 'billing-2': undefined });
   expect(await whyOf(world, 'billing')).not.toHaveProperty('cause');
@@ -85,7 +74,6 @@ test('why names a release that was rolled back, and is tried again later', async
     world.wait(900);
     world.start('billing/billing-1', { version });
   }
-  world.calls.nowMs = world.wallMs;
   report('shop', { 'billing-1': '500', 'billing-2': undefined });
   expect(await whyOf(world, 'billing')).toHaveProperty('cause', 'release');
 });
@@ -98,7 +86,6 @@ test('the report on a caller does not take the calls to one instance for all cal
 test('a question about an earlier time gets the failed calls of that time', async () => {
   const calm = world.now;
   world.wait(1_800);
-  world.calls.nowMs = world.wallMs;
   const hanging = new Date(world.wallMs + 15_000).toISOString();
   report('shop', { 'stock-1': 'timeout' });
   world.wait(120);

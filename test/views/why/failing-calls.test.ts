@@ -1,0 +1,284 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import type { ServiceFact } from '../../../src/model/causes/service-facts.ts';
+import { impactOf } from '../../../src/ui/pages/problem-summary.ts';
+import { shownVerdict } from '../../../src/ui/parts/shown-verdict.ts';
+import { messageOf } from '../../../src/wire/protocol.ts';
+import { CalledWorld, type Traffic } from '../verdict/called-world.ts';
+import { readsOf, whyOf } from '../verdict/reporters.ts';
+
+let world: CalledWorld;
+beforeEach(() => {
+  world = new CalledWorld();
+  world.stop('web', 'exit code 0');
+  for (const n of [1, 2]) world.start(`pay/pay-${n}`, { host: `10.0.1.${n}` });
+  world.start('shop/shop-1', { dependencies: ['pay'] });
+  world.wait(3_700);
+});
+
+const why = (service: string) => whyOf(world, service);
+const status = () => renderOverview(readsOf(world).overview, false);
+const factsOf = async (service: string, seen: ServiceFact['seen']) =>
+  ((await why(service)).current_facts ?? []).filter((fact) => fact.seen === seen);
+
+const got500 = { failure: '500' } as const;
+const payFails: Traffic = { shop: { 'pay-1': got500, 'pay-2': got500 } };
+
+function restart(n: number, { version = '1.0.0', id = `pay-${n}`, host = `10.0.1.${n}`, pause = 1 } = {}): void {
+  world.stop(`pay/pay-${n}`, 'stopped by SIGTERM');
+  world.wait(pause);
+  world.start(`pay/${id}`, { version, host });
+}
+
+describe("one caller's failures", () => {
+  test('are not stated as the state of the service, or of its other callers', async () => {
+    world.start('admin/admin-1', { dependencies: ['pay'] });
+    const since = world.call(payFails);
+    const [problem] = readsOf(world).overview.problems;
+    expect(problem && impactOf(problem)).toEqual({ broken: ['shop'], atRisk: ['admin'] });
+    expect(problem?.verdict && shownVerdict(problem.verdict).colour).toBe('warn');
+    expect(status()).toContain('pay: 2 of 2 instances fail calls from shop.');
+    expect(status() + (await why('pay')).summary).not.toContain('working');
+    expect(await factsOf('pay', 'calls')).toMatchObject([
+      { at: since, callers: ['shop'], instances: ['pay-1', 'pay-2'], calls: 40, failures: 40 },
+    ]);
+  });
+
+  test.each([
+    [20, true],
+    [14, undefined],
+  ])('are total with %i of 20 calls of the only dependent: %s', async (failures, total) => {
+    world.call({ shop: { 'pay-1': { ...got500, failures }, 'pay-2': { ...got500, failures } } });
+    expect((await why('pay')).verdict?.failing_calls?.total).toBe(total);
+  });
+
+  test('point to the caller if it could not send its calls', async () => {
+    world.call({ shop: { 'pay-1': { calls: 0, unsent: 30, shortage: 'descriptors' } } }, 1);
+    const text = 'The caller shop-1 at 10.0.0.7 has run out of file descriptors, and could not send 30 calls to pay.';
+    expect(readsOf(world).overview.problems.map(({ service }) => service)).toEqual(['shop']);
+    for (const service of ['shop', 'pay']) expect((await why(service)).summary).toContain(text);
+    world.wait(25);
+    expect(status()).not.toContain('shop');
+  });
+});
+
+describe('the beginning of an outage of calls', () => {
+  test.each([
+    ['keeps its ids', (n: number) => ({ id: `pay-${n}` })],
+    ['has new ids and addresses', (n: number) => ({ id: `pay-${n}0`, host: `10.0.2.${n}` })],
+  ])('stays through a hotfix that %s, which is stated but not suspected', async (_, placeOf) => {
+    const since = world.call(payFails);
+    for (const n of [1, 2]) restart(n, { version: '1.0.1', ...placeOf(n) });
+    world.call({ shop: { [placeOf(1).id]: got500, [placeOf(2).id]: got500 } });
+    const { began_at, cause, summary } = await why('pay');
+    expect([began_at, cause]).toEqual([since, undefined]);
+    expect(summary).toContain('Version 1.0.1 was registered');
+  });
+
+  test('stays while the failing site takes minutes to restart, and for hours after that', async () => {
+    const traffic = { shop: { 'pay-1': got500 } };
+    const since = world.call(traffic);
+    restart(1, { pause: 180 });
+    world.call(traffic, 400);
+    expect((await why('pay')).began_at).toBe(since);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['calls have worked for a minute since an earlier outage', () => [world.call(payFails), world.wait(60)]],
+    [
+      'the old processes refused some calls at their end',
+      () => world.call({ shop: { 'pay-1': { failure: 'connection' } } }, 1),
+    ],
+  ])('follows a bad release, although %s', async (_, before) => {
+    before();
+    for (const n of [1, 2]) restart(n, { version: '2.0.0' });
+    const since = world.call(payFails);
+    expect(await why('pay')).toMatchObject({ began_at: since, cause: 'release' });
+  });
+
+  test('is not blamed on a release that came just before the first report about the old version', async () => {
+    restart(1, { version: '2.0.0' });
+    world.call(payFails);
+    restart(2, { version: '2.0.0' });
+    world.call(payFails);
+    expect(await why('pay')).not.toHaveProperty('cause');
+  });
+
+  test('keeps the release before it in view after a second release', async () => {
+    for (const version of ['2.0.0', '2.0.1']) {
+      for (const n of [1, 2]) restart(n, { version });
+      world.call(payFails);
+    }
+    expect((await why('pay')).summary).toMatch(/Version 2\.0\.0 was .* Version 2\.0\.1 was /);
+  });
+
+  test.each([
+    ['as often', { ...got500, failures: 62 }, 'pay-1', true],
+    ['as often, under a new id', { ...got500, failures: 62 }, 'pay-10', true],
+    ['more often', got500, 'pay-1', false],
+    ['in another way', { failure: 'timeout', failures: 60 }, 'pay-1', false],
+  ] as const)('is steady at a site whose calls fail %s after a restart: %s', async (_, counts, id, isSteady) => {
+    const before = world.call({ shop: { 'pay-1': { ...got500, calls: 100, failures: 60 } } });
+    restart(1, { id });
+    const after = world.call({ shop: { [id]: { ...counts, calls: 100 } } });
+    expect((await why('pay')).verdict?.failing_calls?.steady).toEqual([
+      { instance: id, since: isSteady ? before : after },
+    ]);
+  });
+
+  test('is not steady at a site that had worked before its restart', async () => {
+    world.call({ shop: { 'pay-1': got500 } });
+    restart(2);
+    const after = world.call(payFails);
+    expect((await why('pay')).verdict?.failing_calls?.steady).toContainEqual({ instance: 'pay-2', since: after });
+  });
+});
+
+describe('the search for causes', () => {
+  const chain: Traffic = { edge: { 'shop-1': { failure: '502' } }, ...payFails };
+
+  function needDatabase(): void {
+    world.start('db/db-1');
+    for (const n of [1, 2]) world.start(`pay/pay-${n}`, { host: `10.0.1.${n}`, dependencies: ['db'] });
+    world.wait(3_700);
+  }
+
+  test('leads through failing calls to a crashed dependency', async () => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.call(chain);
+    const answer = await why('shop');
+    expect(answer).toMatchObject({ cause: 'dependency', cause_path: ['shop', 'pay', 'db'] });
+    expect(answer.summary).toContain('dependency db (shop → pay → db): instance db-1 crashed with exit code 7.');
+    const codec = messageOf<object>('manifest.v1.Explanation');
+    expect(codec.deserialize(codec.serialize(answer))).toMatchObject(JSON.parse(JSON.stringify(answer)));
+  });
+
+  test.each<[string, () => unknown]>([
+    ['after the calls began to fail', () => [world.call(chain, 6), world.crash('db/db-1')]],
+    ['long before', () => [world.crash('db/db-1'), world.wait(900)]],
+  ])('does not suspect a dependency that crashed %s', async (_, crash) => {
+    needDatabase();
+    crash();
+    world.call(chain);
+    expect((await why('shop')).cause_path).toEqual(['shop', 'pay']);
+    expect(await why('pay')).not.toHaveProperty('cause');
+  });
+
+  test('does not blame a dependency for one instance whose peer works', async () => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.call({ shop: { 'pay-1': got500, 'pay-2': {} } });
+    const { cause, summary } = await why('pay');
+    expect([cause, summary]).toEqual([
+      undefined,
+      expect.stringContaining('because instance pay-2 has no such failures'),
+    ]);
+  });
+
+  test('does not suspect calls that began to fail later', async () => {
+    world.call({ edge: { 'shop-1': got500 } }, 6);
+    world.call(chain);
+    expect(await why('shop')).not.toHaveProperty('cause');
+  });
+
+  test('leads from a failed check along calls that nobody has declared', async () => {
+    world.start('cart/cart-1', { hasCheck: true });
+    world.report('cart/cart-1', 'passing');
+    world.wait(3_700);
+    world.call({ cart: { 'pay-1': got500, 'pay-2': got500 } });
+    world.report('cart/cart-1', 'critical', 'HTTP 503');
+    expect((await why('cart')).cause_path).toEqual(['cart', 'pay']);
+  });
+});
+
+describe('a change just before the trouble', () => {
+  test('is stated in the reports on both ends if it is a restart with the same version', async () => {
+    restart(2);
+    world.call({ shop: { 'pay-2': got500 } });
+    expect(await factsOf('pay', 'new_registration')).toMatchObject([{ kind: 'change', instances: ['pay-2'] }]);
+    expect(await factsOf('shop', 'new_registration')).toMatchObject([{ service: 'pay', instances: ['pay-2'] }]);
+    expect(await why('pay')).not.toHaveProperty('cause');
+  });
+
+  test('is stated if it is a release of the caller', async () => {
+    world.start('shop/shop-1', { version: '2.0.0' });
+    world.call(payFails);
+    expect((await why('pay')).summary).toContain('In shop, version 2.0.0 was registered');
+  });
+
+  test.each<[string, () => unknown]>([
+    ['without any trouble', () => restart(2)],
+    ['long before the trouble', () => [restart(2), world.wait(700), world.call(payFails)]],
+    ['after its beginning', () => [world.call(payFails), restart(2), world.call(payFails)]],
+  ])('is no restart %s', async (_, stage) => {
+    stage();
+    expect(await factsOf('pay', 'new_registration')).toEqual([]);
+  });
+
+  test('is stated if it is an outage of a dependency that is over', async () => {
+    const at = world.now;
+    for (const n of [1, 2]) world.stop(`pay/pay-${n}`, 'exit code 0');
+    world.call({ edge: { 'shop-1': got500 } });
+    const until = world.now;
+    world.start('pay/pay-1');
+    expect(await factsOf('shop', 'outage')).toMatchObject([{ service: 'pay', at, until }]);
+  });
+
+  test('is stated if it is a move to another environment, even in the first hour of a service', async () => {
+    world.start('mail/mail-1', { environment: 'production' });
+    world.wait(60);
+    world.stop('mail/mail-1', 'stopped by SIGTERM');
+    world.start('mail/mail-1', { environment: 'staging', version: '1.1.0' });
+    for (const text of [status(), (await why('mail')).summary])
+      expect(text).toContain('mail-1 moved from production to staging.');
+  });
+});
+
+describe('failures below an alarm', () => {
+  const aThird = { shop: { 'pay-1': { ...got500, calls: 30, failures: 10 } } };
+
+  test('get one line in the status, and a fact in the answers on both services', async () => {
+    const at = world.call(aThird, 3);
+    expect(readsOf(world).overview).toMatchObject({ problems: [], service_notes: [{ service: 'pay' }] });
+    expect(status()).toContain('10 of 30 calls from shop to pay-1 got 500.');
+    for (const service of ['pay', 'shop'])
+      expect(await factsOf(service, 'some_calls')).toMatchObject([{ at, callers: ['shop'], calls: 30, failures: 10 }]);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['are in only two reports', () => world.call(aThird, 2)],
+    ['are a few that the caller repeats', () => world.call({ shop: { 'pay-1': { ...got500, calls: 3 } } }, 4)],
+    ['have ended', () => [world.call(aThird, 3), world.wait(25)]],
+    ['were at an instance that has restarted', () => [world.call(aThird, 3), restart(1)]],
+  ])('get no line if they %s', (_, stage) => {
+    stage();
+    expect(status()).not.toContain('pay');
+  });
+});
+
+describe('the host of failing instances', () => {
+  const refused = { failure: 'connection' } as const;
+
+  test('is named if instances of several services share it', async () => {
+    world.start('tax/tax-1', { host: '10.0.1.1' });
+    world.call({ shop: { 'pay-1': refused, 'pay-2': {}, 'tax-1': refused } });
+    expect(status()).toContain('pay-1 is on the host 10.0.1.1, where calls to tax fail too.');
+    expect(await factsOf('tax', 'calls')).toMatchObject([{ host: '10.0.1.1' }]);
+  });
+
+  test('is not named if they are on different hosts', () => {
+    world.call(payFails);
+    expect(status()).not.toContain('host');
+  });
+});
+
+test.each([
+  ['timeout', 1],
+  ['connection', 0],
+] as const)('calls that fail by %s make %i facts beside missing heartbeats', async (failure, facts) => {
+  world.call({ shop: { 'pay-1': { failure } } }, 4, 'pay/pay-1');
+  world.lapse('pay/pay-1');
+  expect(await factsOf('pay', 'past_calls')).toHaveLength(facts);
+  expect(status().includes('20 of 20 calls from shop to pay-1 timed out on an open connection.')).toBe(facts > 0);
+});
