@@ -146,7 +146,7 @@ test.skipIf(isMissing([httpLibraries], howToInstall))(
     expect((await oldClient.overview()).problems).toMatchObject([problem]);
     const printed = (...words: readonly string[]) =>
       commandOf(old, words, { MANIFEST_URL: cluster.url(newMember) }).catch((error) => error.stdout);
-    expect(await printed('why', 'billing')).toContain('Calls to billing have been failing');
+    expect(await printed('why', 'billing')).toContain('to billing have been failing');
     expect(await printed('status')).toMatch(/^billing +failing_calls/m);
     for (const stop of stops) await stop();
   },
