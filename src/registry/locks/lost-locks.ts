@@ -13,13 +13,19 @@ export interface LostLock {
   readonly atWallMs: number;
 }
 
-/** A loss is remembered for at least this long, unless more than `maxSessions` nodes lose a lock. */
+/** A loss is remembered for at least this long, unless the losses exceed `maxSessions` or `maxLostLockBytes`. */
 const rememberedMs = 900_000;
+
+/** This is enough for `maxSessions` nodes whose names have up to 100 characters. */
+export const maxLostLockBytes = 16_000_000;
+
+const memoryOf = (node: string): number => 120 + 2 * node.length;
 
 /** Remembers which nodes may run a former primary, so that neither a cold start nor a mass silence presumes it to be up. */
 export class LostLocks {
   /** The oldest loss comes first. */
   readonly #byNode = new Map<string, LostLock>();
+  #bytes = 0;
 
   get size(): number {
     return this.#byNode.size;
@@ -29,12 +35,15 @@ export class LostLocks {
     return [...this.#byNode.values()];
   }
 
-  add(lost: LostLock): void {
-    this.#byNode.delete(lost.node);
+  /** @param maxBytes is absent for the losses of a snapshot, which an earlier feature level may have allowed */
+  add(lost: LostLock, maxBytes = Number.POSITIVE_INFINITY): void {
+    if (!this.#byNode.delete(lost.node)) this.#bytes += memoryOf(lost.node);
     this.#byNode.set(lost.node, lost);
     for (const { node, atLeaseMs } of this.#byNode.values()) {
-      if (lost.atLeaseMs - atLeaseMs < rememberedMs && this.#byNode.size <= maxSessions) break;
+      const hasRoom = this.#byNode.size <= maxSessions && this.#bytes <= maxBytes;
+      if (lost.atLeaseMs - atLeaseMs < rememberedMs && hasRoom) break;
       this.#byNode.delete(node);
+      this.#bytes -= memoryOf(node);
     }
   }
 

@@ -20,9 +20,9 @@ import { isUnchecked } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';
-import { massSilenceLevel } from '../levels.ts';
+import { lostLockBytesLevel, massSilenceLevel } from '../levels.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
-import { LostLocks } from './lost-locks.ts';
+import { LostLocks, maxLostLockBytes } from './lost-locks.ts';
 
 const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
@@ -114,8 +114,10 @@ export class SessionTable {
     }
     this.#announce(id);
     const { featureLevel, leaseMs: atLeaseMs, wallMs: atWallMs } = this.#counters;
-    if (featureLevel >= massSilenceLevel && this.holdsLock(id))
-      this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs });
+    if (featureLevel >= massSilenceLevel && this.holdsLock(id)) {
+      const maxBytes = featureLevel >= lostLockBytesLevel ? maxLostLockBytes : undefined;
+      this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs }, maxBytes);
+    }
     const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
     const delayedUntilMs = delayMs > 0 ? this.#counters.leaseMs + delayMs : null;
     yield* this.#keys.freeing(id, behavior, delayedUntilMs, (key) => this.#leases.changes.push({ type: 'key', key }));
