@@ -24,6 +24,7 @@ export const loads: readonly Load[] = [
   { perSecond: 1, run: expiries },
   { perSecond: 0.1, run: regions },
   { perSecond: 4, run: lookups },
+  { perSecond: 4, run: consulLookups },
   { perSecond: 1.25, run: gatewayLookups },
   { perSecond: 0.25, run: grpcLookups },
   { perSecond: 0.1, run: restWatches },
@@ -116,6 +117,12 @@ async function lookUp(url: string, { present }: World): Promise<void> {
 
 function lookups(world: World): Promise<void> {
   return lookUp(world.member, world);
+}
+
+/** A member caches each of these responses, while the other loads use up the blocks of its buffer pool. */
+async function consulLookups({ member, present }: World): Promise<void> {
+  const paths = [`health/service/${fresh('missing')}`, `catalog/service/${present.name}?tag=${fresh('tag')}`];
+  for (const path of paths) assert.deepEqual((await send(member, `GET /v1/${path}`)).body, []);
 }
 
 function gatewayLookups(world: World): Promise<void> {

@@ -82,11 +82,12 @@ class MeasuredProcess {
     this.#memory = undefined;
     this.#child.kill('SIGUSR2');
     const what = `the memory of ${this.name}`;
-    const [heap = 0, rss = 0] = await waitFor(() => this.#memory, { timeoutMs: 20_000, what });
+    const [heap = 0, rss = 0, external = 0] = await waitFor(() => this.#memory, { timeoutMs: 20_000, what });
     return {
       seconds,
       process: this.name,
       heapMiB: inMiB(heap),
+      externalMiB: inMiB(external),
       rssMiB: inMiB(rss),
       openFiles: readdirSync(`/proc/${this.#child.pid}/fd`).length,
       ...(this.#directory && { diskMiB: inMiB(bytesIn(this.#directory)) }),

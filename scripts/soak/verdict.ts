@@ -16,6 +16,8 @@ export const mebibyte = 2 ** 20;
 /** A value may exceed that of the middle third by `share` of it plus `amount`. The amount has the unit of the samples. */
 export const tolerances = {
   heapMiB: { share: 0.05, amount: 1 },
+  /** The buffers and other memory of JavaScript objects that lies outside the heap. */
+  externalMiB: { share: 0.1, amount: 2 },
   rssMiB: { share: 0.1, amount: 4 },
   openFiles: { share: 0.1, amount: 5 },
   diskMiB: { share: 0.1, amount: 1 },
