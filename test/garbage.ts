@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -14,4 +15,30 @@ export function isKept(reference: WeakRef<object>): boolean {
 export function heapUsed(): number {
   collect();
   return process.memoryUsage().heapUsed;
+}
+
+/** Bytes of the heap and of all buffers, without garbage. */
+export function memoryUsed(): number {
+  // V8 frees buffers in the background, and finishes that at the next collection.
+  collect();
+  return heapUsed() + process.memoryUsage().arrayBuffers;
+}
+
+/** Finds the work that keeps a block of Node's buffer pool in memory. A block has 64 KiB in Node.js 24. */
+export class PoolBlocks {
+  readonly #blocks: { readonly block: WeakRef<object>; readonly work: string }[] = [];
+
+  /** Uses up the current block, as other traffic would, and notes which work has had it. */
+  endOf(work: string): void {
+    const { buffer } = Buffer.allocUnsafe(1);
+    this.#blocks.push({ block: new WeakRef(buffer), work });
+    while (Buffer.allocUnsafe(Buffer.poolSize / 8).buffer === buffer);
+  }
+
+  /** Returns the work whose blocks are still in memory. */
+  async kept(): Promise<string[]> {
+    await setImmediate();
+    collect();
+    return this.#blocks.filter(({ block }) => block.deref()).map(({ work }) => work);
+  }
 }

@@ -1,7 +1,7 @@
-import { memoize } from '../base/memoize.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
 import type { InstanceRecord } from '../model/records.ts';
 import { copySetFields, isPlainRecord, optionalShownFields } from '../model/stored/fields.ts';
-import { forCache } from './cached-bytes.ts';
+import { EncodingCache, Slabs } from './cached-bytes.ts';
 import type { ElementJson } from './encoding.ts';
 import { RegistrationMemory } from './registration-memory.ts';
 
@@ -11,10 +11,12 @@ import { RegistrationMemory } from './registration-memory.ts';
  */
 const maxCharactersInHeap = 1_000;
 
+const slabs = new Slabs();
+
 /** Caches the JSON of each registration without its closing brace, so that further fields can be appended. */
 const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
   const json = JSON.stringify(registration).slice(0, -1);
-  return json.length > maxCharactersInHeap ? forCache(Buffer.from(json)) : json;
+  return json.length > maxCharactersInHeap ? slabs.copy(Buffer.from(json)) : json;
 });
 
 /** Returns the same text as `JSON.stringify(record)`. The fields that the registry sets need no escaping. */
@@ -29,13 +31,15 @@ function optionalJson(record: InstanceRecord): string {
   return json && `,${json}`;
 }
 
+const elements = new EncodingCache<InstanceRecord>(processBudget.recordEncodings);
+
 /**
  * Returns a record's JSON with a leading comma. The bytes are cached, because clients request the same lists repeatedly
  * while most records stay the same.
  */
-const elementBytes = memoize(new WeakMap<InstanceRecord, Buffer>(), (record: InstanceRecord) =>
-  forCache(Buffer.from(`,${recordJson(record)}`)),
-);
+function elementBytes(record: InstanceRecord): Buffer {
+  return elements.get(record) ?? elements.keep(record, Buffer.from(`,${recordJson(record)}`));
+}
 
 const shortTexts = new WeakMap<InstanceRecord, string>();
 

@@ -1,6 +1,6 @@
 import { BlockList, isIP, SocketAddress } from 'node:net';
 import { memoize } from './memoize.ts';
-import { RecentMap } from './recent-map.ts';
+import { RecentTexts } from './recent-map.ts';
 
 /** Returns the canonical form of an IP address. An IPv4-mapped IPv6 address becomes the plain IPv4 address. */
 export function plainAddress(address: string): string {
@@ -28,8 +28,9 @@ export function inNetworks(networks: readonly string[]): (address: string) => bo
     if (prefix === undefined) lists[family].addAddress(address, family);
     else lists[family].addSubnet(address, Number(prefix), family);
   }
-  // Results are cached, because one `BlockList` check takes as long as serving a whole DNS query.
-  return memoize(new RecentMap<string, boolean>(20_000), (given) => {
+  // Results are cached, because one `BlockList` check takes as long as serving a whole DNS query. A proxy's
+  // header can name a long text in place of an address.
+  return memoize(new RecentTexts<boolean>(20_000, ({ length }) => 1 + Math.floor(length / 64)), (given: string) => {
     const address = plainAddress(given);
     return isIP(address) !== 0 && lists[familyOf(address)].check(address, familyOf(address));
   });

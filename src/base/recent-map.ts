@@ -1,3 +1,5 @@
+import { detached } from './text/own-copy.ts';
+
 /**
  * A cache that approximates LRU. It keeps the entries that were set or read last: at least half of `maxWeight`, and
  * never more than all of it, apart from a single heavier entry. Eviction is cheap, because the cache has two
@@ -38,5 +40,12 @@ export class RecentMap<K, V extends NonNullable<unknown>> {
     }
     this.#newerWeight += weight;
     this.#newer.set(key, value);
+  }
+}
+
+/** A `RecentMap` whose keys come from requests. It keeps copies of them, because a part of a text keeps the whole text in memory. */
+export class RecentTexts<V extends NonNullable<unknown>> extends RecentMap<string, V> {
+  override set(key: string, value: V): void {
+    super.set(detached(key), value);
   }
 }

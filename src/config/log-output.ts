@@ -1,5 +1,6 @@
 import { write, writeSync } from 'node:fs';
 import type { DestinationStream } from 'pino';
+import { inOwnMemory } from '../base/own-memory.ts';
 
 /** New lines are dropped while this many bytes wait to be written. */
 const maxWaitingBytes = 1024 * 1024;
@@ -30,7 +31,8 @@ export class LogOutput implements DestinationStream {
   write(line: string): void {
     const bytes = Buffer.from(line);
     if (this.#waitingBytes + bytes.length > maxWaitingBytes) return;
-    this.#waiting.push(bytes);
+    // A write can block for long, and each waiting line would then keep a block of the buffer pool in memory.
+    this.#waiting.push(this.#isWriting ? inOwnMemory(bytes) : bytes);
     this.#waitingBytes += bytes.length;
     this.#writeNext();
   }

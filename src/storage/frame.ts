@@ -1,6 +1,6 @@
+import { copyOf } from '../base/own-memory.ts';
 import { partsOf, readStoredBlock } from '../codec/block.ts';
 import { checksum } from '../codec/checksum.ts';
-import { copyOf } from '../codec/own-memory.ts';
 import type { Entry, HardState, LogStart } from '../raft/types.ts';
 import { StorageDamagedError } from './storage.ts';
 

@@ -1,6 +1,6 @@
+import { inOwnMemory } from '../base/own-memory.ts';
 import { partsOf, readBlock } from '../codec/block.ts';
 import { loadCodec } from '../codec/load-proto.ts';
-import { inOwnMemory } from '../codec/own-memory.ts';
 import { memberIds } from '../raft/membership.ts';
 import type { Entry, Membership, Role } from '../raft/types.ts';
 import type { PeerIdentity, PeerMessage } from './transport.ts';

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture, SectionName } from '../../src/registry/snapshot.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
+import { PoolBlocks } from '../garbage.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import { HandClock } from '../member/hand-clock.ts';
@@ -22,6 +23,9 @@ const actionsPerRound = 8;
 
 const maxRosterTextLength = 500;
 
+/** The disk in memory, the connections and the first use of a module keep a few blocks, however many requests come. */
+const maxKeptBlocks = 8;
+
 /** The heap of an empty state, and the noise of a measurement. */
 const slackBytes = 500_000;
 
@@ -36,11 +40,12 @@ class JumpingClock extends HandClock {
 
 const shares = new Map<string, { sent: number; accepted: number; refusal: string }>();
 
-function sender(served: ServedMember, trace: string[]): Send {
+function sender(served: ServedMember, trace: string[], pool: PoolBlocks): Send {
   return async (kind, request) => {
     const { status, text } = await served.send(request);
     const line = `${request.method} ${request.path} ${JSON.stringify(request.body) ?? ''}`;
     trace.push(`${status} ${line.replace(/(.)\1{20,}/gu, (run, character) => `${character}{${run.length}}`)}`);
+    pool.endOf(`${kind}: ${request.path.slice(0, 80)}`);
     const share = shares.get(kind) ?? { sent: 0, accepted: 0, refusal: '' };
     shares.set(kind, share);
     share.sent++;
@@ -66,6 +71,8 @@ function checkSnapshot(state: RegistryState): void {
   for (const origin of ['own', undefined] as const) {
     const restored = stateOf(decodeCapture(bytes, 65_536, origin));
     expect(hashOf(restored), `the hash after a load as ${origin ?? 'foreign'}`).toBe(hash);
+    // The hash omits the rosters, because members of different releases may differ in them.
+    expect(captureOf(restored).rosters, 'the rosters after a load').toEqual(capture.rosters);
     expect(restored.storedBytes).toBe(state.storedBytes);
   }
   const { requests, tombstones, rosters } = state.rememberedBytes;
@@ -102,15 +109,16 @@ test.each(seeds)(
     const files = new MemoryFiles();
     const served = new ServedMember(clock);
     const trace: string[] = [];
+    const pool = new PoolBlocks();
     const listed = () =>
       Array.from(captureOf(served.state).instances, ({ registration: { name, id }, leaseId }) => ({
         name,
         id,
         lease_id: leaseId,
       }));
-    const requests = new RandomRequests(seed, sender(served, trace), listed);
+    const requests = new RandomRequests(seed, sender(served, trace, pool), listed);
     const { values } = requests;
-    /** Starts the member, sends requests and stops it. @returns the estimated heap of its state */
+    /** Starts the member, sends requests and stops it. @returns the estimated memory of its state */
     const live = async (count: number) => {
       await served.start(files);
       for (let round = 0; round < count; round++) {
@@ -124,6 +132,10 @@ test.each(seeds)(
         await clock.until(() => !served.state.isApplying, 'the end of an entry');
         checkSnapshot(served.state);
       }
+      const kept = await pool.kept();
+      expect(kept.length, `the kept blocks of the buffer pool:\n${kept.join('\n')}\n`).toBeLessThanOrEqual(
+        maxKeptBlocks,
+      );
       await served.stop();
       expect(served.errors).toEqual([]);
       return estimateOf(served.state);
@@ -132,7 +144,7 @@ test.each(seeds)(
       const estimate = await live(rounds);
       await clock.pass(60_000, 10_000);
       const measured = await served.measureState();
-      expect(measured, 'the heap of the state').toBeLessThan(1.2 * estimate + slackBytes);
+      expect(measured, 'the memory of the state').toBeLessThan(1.2 * estimate + slackBytes);
       await live(roundsAfterRestart);
     } catch (error) {
       console.error(`The last requests under seed ${seed}:\n${trace.slice(-40).join('\n')}`);

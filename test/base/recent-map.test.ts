@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { RecentMap } from '../../src/base/recent-map.ts';
+import { RecentMap, RecentTexts } from '../../src/base/recent-map.ts';
+import { heapUsed } from '../garbage.ts';
 
 function filled(count: number): RecentMap<number, string> {
   const map = new RecentMap<number, string>(6);
@@ -33,4 +34,14 @@ test('what is put in again counts as it is now', () => {
   expect(map.get(0)).toBe('new');
   for (let i = 20; i < 24; i++) map.set(i, 'another');
   expect(map.get(0)).not.toBe('value 0');
+});
+
+test('a key that is a part of a long text does not keep that text, also after it was read again', () => {
+  const map = new RecentTexts<number>(400);
+  const keyOf = (n: number) => `${n}\uD800`.padEnd(50_000, 'x').toUpperCase().slice(0, 40);
+  const before = heapUsed();
+  for (let n = 0; n < 300; n++) map.set(keyOf(n), n);
+  for (let n = 0; n < 100; n++) expect(map.get(keyOf(n))).toBe(n);
+  expect(heapUsed() - before).toBeLessThan(1_000_000);
+  expect(map.get(keyOf(0))).toBe(0);
 });

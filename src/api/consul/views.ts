@@ -1,3 +1,4 @@
+import { bytesPerOwnBuffer, inOwnMemory } from '../../base/own-memory.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import {
   checkShape as check,
@@ -231,8 +232,11 @@ export function viewOf<T>(form: Form<T>, selection: ConsulSelection): ListingVie
   return {
     key: `${form.name} ${JSON.stringify(selection)}`,
     isForLeader: !!selection.tags?.length && selectorOfTags(selection.tags).isForLeader,
-    make: (...read) => encoding(form, selection, ...read),
-    bytesOf: ({ body }) => body.length,
+    *make(...read) {
+      const { body, regions } = yield* encoding(form, selection, ...read);
+      return { body: inOwnMemory(body), regions };
+    },
+    bytesOf: ({ body }) => bytesPerOwnBuffer + body.length,
   };
 }
 

@@ -30,8 +30,16 @@ export interface Domain {
 /** HAProxy divides the weight of an SRV record by this number. */
 const weightFactor = 256;
 
-/** Estimated memory of one cached answer. */
-const bytesPerAnswer = 400;
+/** Estimated memory of one cached record besides its bytes. Each record has a buffer of its own. */
+const bytesPerRecord = 450;
+
+function memoryOf(answers: Answers): number {
+  const ofRecord = (record?: Buffer) => (record ? bytesPerRecord + record.length : 0);
+  return (answers ?? []).reduce(
+    (sum, { record, additional }: NamelessAnswer) => sum + ofRecord(record) + ofRecord(additional),
+    0,
+  );
+}
 
 export function answersView(name: ServiceName, type: string, domain: Domain): ListingView<Answers> {
   return {
@@ -42,7 +50,7 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
       if (!targets) return null;
       return yield* type === 'SRV' ? makingServices(targets, domain) : makingAddresses(targets, type, domain);
     },
-    bytesOf: (answers) => bytesPerAnswer * (answers?.length ?? 0),
+    bytesOf: memoryOf,
   };
 }
 
@@ -64,7 +72,7 @@ export function nodeAnswersView(type: string): ListingView<Answers> {
       const texts = meta.map(([key, value]) => ({ record: encodeNameless({ type: 'TXT', data: textOf(key, value) }) }));
       return [...answersOfAddress(host ?? '', type), ...texts];
     },
-    bytesOf: (answers) => (answers ?? []).reduce((sum, { record }) => sum + bytesPerAnswer + record.length, 0),
+    bytesOf: memoryOf,
   };
 }
 

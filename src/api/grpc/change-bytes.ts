@@ -3,7 +3,7 @@ import { memoize } from '../../base/memoize.ts';
 import { RecentWeakMap } from '../../base/recent-weak-map.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ChangeMessage, WatchResponse } from '../../wire/watch-messages.ts';
-import { forCache } from '../cached-bytes.ts';
+import { Slabs } from '../cached-bytes.ts';
 
 const responses = messageOf<WatchResponse>('manifest.v1.WatchResponse');
 const changes = messageOf<Omit<ChangeMessage, 'instance'>>('manifest.v1.Change');
@@ -16,9 +16,11 @@ const secondFieldTag = (2 << 3) | 2;
 /** The protobuf tag of `Instance.metadata`. */
 const metadataTag = (5 << 3) | 2;
 
+const slabs = new Slabs();
+
 /** The metadata is most of the work, and the instances of a service usually share it. */
 const metadataBytes = memoize(new RecentWeakMap<object, Buffer>(4_096), (metadata: object) =>
-  forCache(structs.serialize(metadata)),
+  slabs.copy(structs.serialize(metadata)),
 );
 
 /** Encodes a `WatchResponse`. A change is written in one pass, with the cached encoding of its metadata. */

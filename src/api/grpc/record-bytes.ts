@@ -1,5 +1,6 @@
 import protobuf from 'protobufjs';
 import type { Eventually } from '../../base/eventually.ts';
+import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { borrowBuffer } from '../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
@@ -7,7 +8,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { copySetFields, isPlainRecord, optionalShownFields } from '../../model/stored/fields.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
-import { forCache } from '../cached-bytes.ts';
+import { EncodingCache, Slabs } from '../cached-bytes.ts';
 import type { Call } from '../call.ts';
 import { concatenating } from '../encoding.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
@@ -18,12 +19,14 @@ const page = messageOf<object>('manifest.v1.ListServicesResponse');
 /** The protobuf tag (field number and wire type) of `instances` in `GetServiceResponse` and `ListServicesResponse`. */
 const instancesTag = (1 << 3) | 2;
 
+const slabs = new Slabs();
+
 const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =>
-  forCache(instance.serialize({ ...registration, ...lease })),
+  slabs.copy(instance.serialize({ ...registration, ...lease })),
 );
 
 /** Caches each record's encoding as an element of `instances`, including the tag and the length. */
-const elements = new WeakMap<InstanceRecord, Uint8Array>();
+const elements = new EncodingCache<InstanceRecord>(processBudget.recordEncodings);
 
 /** The optional fields that `recordBytes` does not encode by name. */
 const otherFields = optionalShownFields.filter(
@@ -61,8 +64,7 @@ function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sl
   for (const record of records) {
     const known = elements.get(record);
     const element =
-      known ?? forCache(protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish());
-    if (!known) elements.set(record, element);
+      known ?? elements.keep(record, protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish());
     pieces.push(element);
     if (slice.isOver(known ? 1 : longStep)) yield;
   }

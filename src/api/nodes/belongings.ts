@@ -30,7 +30,8 @@ export async function instancesOfNode(
         (a, b) => Number(standsForNodes(a.registration.name)) - Number(standsForNodes(b.registration.name)),
       );
     },
-    bytesOf: (found) => JSON.stringify(found).length,
+    // Objects take several times the memory of their JSON.
+    bytesOf: (found) => 4 * JSON.stringify(found).length,
   };
   return (await compat.listing({ of: 'everything' }, view, options)).value;
 }

@@ -3,3 +3,6 @@
  * Node.js 24 returns the same string.
  */
 export const copyOf = (text: string): string => Buffer.from(text).toString();
+
+/** Works like `copyOf`, but more slowly. It accepts any text, and also works in a browser. */
+export const detached = (text: string): string => JSON.parse(JSON.stringify(text));

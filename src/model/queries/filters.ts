@@ -1,6 +1,7 @@
 import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
-import { RecentMap } from '../../base/recent-map.ts';
+import { RecentTexts } from '../../base/recent-map.ts';
+import { detached } from '../../base/text/own-copy.ts';
 import { hasInterface, type InstanceHeader, type MetadataHeader, type SharedFields } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
@@ -121,9 +122,9 @@ let lastRange: Range = { text: '', range: null, known: new Map() };
  * Caches parsed version ranges, so that a request does not parse its range again after validation. Parsing one range
  * can take half a millisecond.
  */
-const parsed = memoize(new RecentMap<string, { readonly range: semver.Range | null }>(500), (text) => {
+const parsed = memoize(new RecentTexts<{ readonly range: semver.Range | null }>(500), (text: string) => {
   try {
-    return { range: new semver.Range(text) };
+    return { range: new semver.Range(detached(text)) };
   } catch {
     // The constructor reports an invalid range only by throwing.
     return { range: null };

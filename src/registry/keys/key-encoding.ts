@@ -1,6 +1,6 @@
 /** Converts keys to and from the forms in which the log and the snapshots store them. */
 
-import { inOwnMemory } from '../../codec/own-memory.ts';
+import { inOwnMemory } from '../../base/own-memory.ts';
 import type { KeyEntry, KeyOperation } from '../../model/keys/keys.ts';
 import { areFlags, isVerb, type KeysResult } from '../../model/keys/transactions.ts';
 import type { KeyDeletion } from './deletions.ts';

@@ -1,4 +1,4 @@
-import { copyOf } from '../../codec/own-memory.ts';
+import { copyOf } from '../../base/own-memory.ts';
 import { type KeyEntry, type KeyOperation, type KeysQuery, maxEntriesPerTransaction } from '../../model/keys/keys.ts';
 import { isOnTree, type StepFailure, type StepReport } from '../../model/keys/transactions.ts';
 import type { SortedEntries } from './sorted-entries.ts';

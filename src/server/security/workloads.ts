@@ -25,6 +25,9 @@ import { UserInfoClaims } from './user-info.ts';
 /** Verified tokens are cached, because checking a signature takes as long as ten heartbeats. */
 const keptIdentities = 20_000;
 
+/** Placeholders can give one identity thousands of rights, so it counts once more for each 500 characters. */
+const weightOf = (_hash: string, { identity }: Known) => 1 + Math.floor(JSON.stringify(identity).length / 500);
+
 interface Known {
   readonly identity: Identity;
   /** The result of `changesOf` before the verification. */
@@ -42,7 +45,7 @@ export class Workloads implements WorkloadIssuers {
   readonly #rules: readonly JwtIssuer[];
   readonly #keys: KeysOfRules;
   /** The identities of verified tokens, by the hash of the token. */
-  readonly #verified = new RecentMap<string, Known>(keptIdentities);
+  readonly #verified = new RecentMap<string, Known>(keptIdentities, weightOf);
 
   /** @param dataDir keeps a copy of the keys */
   constructor(

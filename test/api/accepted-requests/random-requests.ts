@@ -30,7 +30,7 @@ export interface Listed {
 /** Encodes a lone surrogate as the replacement character, as a client would. */
 const inUrl = (text: string) => encodeURIComponent(Buffer.from(text).toString());
 
-/** Sends random writes. They aim at few names and at listed instances, so that they meet each other's effects. */
+/** Sends random writes and reads. They aim at few names and at listed instances, so that they meet each other's effects. */
 export class RandomRequests {
   readonly values: Values;
   readonly #send: Send;
@@ -60,6 +60,7 @@ export class RandomRequests {
       [1, this.#token],
       [1, this.#enrol],
       [2, this.#read],
+      [8, this.#lookUp],
     ] as const
   ).flatMap(([weight, action]) => Array.from({ length: weight }, () => action));
 
@@ -400,5 +401,20 @@ export class RandomRequests {
       'GET',
       v.pick(['/overview', '/services', `/services/${name}`, `/health/service/${name}`, '/catalog/nodes']),
     );
+  }
+
+  /** A member caches the responses to most of these lookups, and each of them is new. */
+  async #lookUp(v: Values): Promise<void> {
+    const [name, tag] = [v.pick([this.#target(v).name, v.fresh('missing')]), v.fresh('tag')];
+    const filter = inUrl(`"${tag}" not in Service.Tags`);
+    const paths = [
+      `/health/service/${name}?filter=${filter}`,
+      `/health/checks/${name}?node-meta=rack:${tag}`,
+      `/catalog/service/${name}?tag=${tag}`,
+      `/catalog/services?node-meta=rack:${tag}`,
+      `/services/${name}/instances?version=${inUrl(`>=0.0.0-${tag}`)}`,
+      `/history?service=${name}`,
+    ];
+    await this.#call('look up', 'GET', v.pick(paths));
   }
 }

@@ -12,7 +12,7 @@ import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { type MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
-import { heapUsed, isKept } from '../../garbage.ts';
+import { isKept, memoryUsed } from '../../garbage.ts';
 import { silentMetrics } from '../../harness/silent-metrics.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import type { HandClock } from '../../member/hand-clock.ts';
@@ -165,7 +165,8 @@ export class ServedMember {
   }
 
   /**
-   * Measures the heap that only the state of the stopped member keeps, including the long texts behind its substrings.
+   * Measures the memory that only the state of the stopped member keeps, including its buffers and the long texts behind
+   * its substrings.
    * The state is gone afterwards.
    */
   async measureState(): Promise<number> {
@@ -176,10 +177,11 @@ export class ServedMember {
       what: 'the end of the member',
       everyMs: 700,
     });
-    const withState = heapUsed();
+    const withState = memoryUsed();
     this.#state = undefined;
-    const withoutState = heapUsed();
-    if (state && isKept(state)) throw new Error('Something still refers to the state, so its heap cannot be measured.');
+    const withoutState = memoryUsed();
+    if (state && isKept(state))
+      throw new Error('Something still refers to the state, so its memory cannot be measured.');
     return withState - withoutState;
   }
 }

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { memoize } from '../../../base/memoize.ts';
-import { RecentMap } from '../../../base/recent-map.ts';
+import { RecentTexts } from '../../../base/recent-map.ts';
+import { detached } from '../../../base/text/own-copy.ts';
 import { forwardingNodeHeader } from '../../access/agent-protocol.ts';
 import type { EndpointSpec, RoutePath, RouteTable } from '../route.ts';
 
@@ -101,19 +102,20 @@ export function recognize(packet: Buffer, routes: RouteTable, last?: HotHead | n
 type Line = Pick<HotHead, 'target' | 'method' | 'url' | 'params' | 'query'>;
 
 /**
- * Caches parsed GET request lines, because many clients look up the same few services. Each entry keeps the text of its
- * whole request head in memory, so the cache takes up to 12 MB.
+ * Caches parsed GET request lines, because many clients look up the same few services. A line counts once more for
+ * each 256 characters, so the cache takes about 5 MB at most.
  */
 const recentLookups = memoize(
-  new WeakMap<RouteTable, RecentMap<string, Line>>(),
-  (_: RouteTable) => new RecentMap<string, Line>(4_096),
+  new WeakMap<RouteTable, RecentTexts<Line>>(),
+  (_: RouteTable) => new RecentTexts<Line>(4_096, ({ length }) => 1 + Math.floor(length / 256)),
 );
 
 function lineOf(text: string, routes: RouteTable): Line | null {
   const recent = text.startsWith('GET') ? recentLookups(routes) : null;
   const known = recent?.get(text);
   if (known) return known;
-  const [, method = '', url = '', path = '', queryText] = requestLine.exec(text) ?? [];
+  // The parts of a cached line must not keep the whole head in memory.
+  const [, method = '', url = '', path = '', queryText] = requestLine.exec(recent ? detached(text) : text) ?? [];
   const segments = path.split('/');
   const target = routes.find(method, segments) ?? routes.findByPrefix(method, path);
   const query = target?.route.endpoint.isFrequent && queryIn(queryText, target.route.endpoint);

@@ -1,6 +1,6 @@
 /**
  * Copies bytes into a buffer outside Node's buffer pool. Use this for bytes that are kept: a pooled log entry of 24
- * bytes would keep the whole pool of 8 KB in memory.
+ * bytes would keep a whole block of the pool in memory, which has 64 KiB in Node.js 24.
  */
 export function copyOf(bytes: Uint8Array): Buffer {
   const own = Buffer.allocUnsafeSlow(bytes.length);
@@ -15,3 +15,6 @@ const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
 export function inOwnMemory(bytes: Buffer): Buffer {
   return bytes.buffer.byteLength === poolBytes ? copyOf(bytes) : bytes;
 }
+
+/** The estimated memory of a buffer outside the pool, besides its bytes. Half of it lies outside the heap. */
+export const bytesPerOwnBuffer = 400;
