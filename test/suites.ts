@@ -25,6 +25,7 @@ export const searches: readonly string[] = [
   'api/grpc/protocol/http2-attacks',
   'api/http/fast-path',
   'api/rest/openapi',
+  'cli/commands/instances/apply-random',
   'cli/completion',
   'cli/member-credentials',
   'client-cases/cases',
