@@ -360,8 +360,9 @@ export interface Transport {
   /**
    * Queues a message; never blocks and never throws. Drops it, and reports `unreachable`, when the queue is full.
    * @param mayWait lets the message wait a few milliseconds, so that it can share a batch with the next message
+   * @returns false only if the message was dropped at once, so that it can never arrive. True promises no delivery
    */
-  send(to: NodeId, message: PeerMessage, mayWait?: boolean): void;
+  send(to: NodeId, message: PeerMessage, mayWait?: boolean): boolean;
   /** Bytes queued for a peer on one lane, or on both. */
   queuedBytes(to: NodeId, lane?: PeerLane): number;
   /**

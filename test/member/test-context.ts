@@ -42,15 +42,17 @@ export const testSettings: MemberSettings = {
   grpcAddress: '',
 };
 
-export interface ContextOverrides extends Partial<Omit<MemberContext, 'settings' | 'facilities' | 'raft'>> {
+export interface ContextOverrides extends Partial<Omit<MemberContext, 'settings' | 'facilities' | 'raft' | 'send'>> {
   readonly settings?: Partial<MemberSettings>;
   readonly facilities?: Partial<MemberFacilities>;
   /** The methods that the test needs; by default Raft with an empty log. */
   readonly raft?: Partial<RaftCore>;
+  /** It sees each message, and the message counts as sent. */
+  readonly send?: (...sent: Parameters<MemberContext['send']>) => void;
 }
 
 /** The context for the test of one part. What the part sends, proposes or plans has no effect. */
-export function testContext({ settings, facilities, raft, ...rest }: ContextOverrides = {}): MemberContext {
+export function testContext({ settings, facilities, raft, send, ...rest }: ContextOverrides = {}): MemberContext {
   const emptyRaft = new Raft(
     { ...testConfig, id: 'a' },
     {
@@ -80,7 +82,10 @@ export function testContext({ settings, facilities, raft, ...rest }: ContextOver
     failure: null,
     nowMs: () => context.facilities.clock.monotonicMs(),
     wholeState: async () => context.state,
-    send() {},
+    send(to, message) {
+      send?.(to, message);
+      return true;
+    },
     propose() {},
     wake() {},
     noticeStanding() {},

@@ -30,8 +30,11 @@ export interface MemberContext {
    * @throws RegistryError if this member stops in the middle of an entry
    */
   wholeState(): Promise<RegistryState>;
-  /** Sends a message to a member. A leader may also send a message to itself. */
-  send(to: NodeId, message: PeerMessage): void;
+  /**
+   * Sends a message to a member. A leader may also send a message to itself.
+   * @returns false only if the message can never arrive
+   */
+  send(to: NodeId, message: PeerMessage): boolean;
   /** Proposes a command that the leader itself issues. Raft may reject it, so the caller must repeat it later. */
   propose(command: Command): void;
   /** Schedules a run of the `Replica`, which stores, sends and applies what Raft has produced. */

@@ -116,6 +116,10 @@ export class PendingCalls {
     this.#writes.rejected(message);
   }
 
+  dropped(message: ForwardCommands): void {
+    this.#writes.dropped(message);
+  }
+
   unreachable(peer: NodeId): void {
     this.#writes.unreachable(peer);
   }

@@ -169,6 +169,19 @@ export class PendingWrites {
     }
   }
 
+  /**
+   * Takes back a message that `take` has just returned, and that never left this member. Its writes are sent again at
+   * the next tick. Their earlier copies still count.
+   */
+  dropped({ commands }: ForwardCommands): void {
+    for (const { requestId } of commands) {
+      const row = this.#rows.get(requestId);
+      if (!row) continue;
+      row.isSent = false;
+      row.copiesOut--;
+    }
+  }
+
   /** Messages to or from `peer` were lost, maybe a write or its rejection. */
   unreachable(peer: NodeId): void {
     if (peer === this.#leader.leaderId) for (const row of this.#rows.values()) row.isSent = false;

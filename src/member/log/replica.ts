@@ -128,7 +128,7 @@ export class Replica implements ReplicatedLog, LogProgress {
     const { leaderId } = this;
     for (const message of this.calls.takeWrites()) {
       if (leaderId === nodeId) proposals.receive(nodeId, message);
-      else if (leaderId !== null) this.#context.send(leaderId, message);
+      else if (leaderId !== null && !this.#context.send(leaderId, message)) this.calls.dropped(message);
     }
     const isGathering = this.isLeader && this.calls.areHeartbeatsAlmostDue;
     const hasCommandsLeft = proposals.flush(this.#context.nowMs() + maxReceiveMs, isGathering);

@@ -89,8 +89,8 @@ test('takes its own snapshots under a new leader, whatever index the transfer of
   let chunks = 0;
   const deliver = cluster.network.deliver.bind(cluster.network);
   cluster.network.deliver = (sender, to, message) => {
-    if (message.type !== 'snapshot-chunk') deliver(sender, to, message);
-    else if (++chunks === 1) deliver(sender, to, { ...message, snapshot: { ...message.snapshot, index: 1e9 } });
+    if (message.type !== 'snapshot-chunk') return deliver(sender, to, message);
+    return ++chunks > 1 || deliver(sender, to, { ...message, snapshot: { ...message.snapshot, index: 1e9 } });
   };
   cluster.network.heal();
   await clock.until(() => chunks > 1, 'the beginning of a transfer');
