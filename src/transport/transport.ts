@@ -384,5 +384,8 @@ type WireCallReport = Readonly<
     'callerName' | 'callerId' | 'environment' | 'address' | 'client' | 'sender' | 'name' | 'id' | 'failure',
     string
   > &
-    Record<'leaseId' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs', number>
+    Record<'leaseId' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs', number> & {
+      unsent?: number;
+      shortage?: string;
+    }
 >;
