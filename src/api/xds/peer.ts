@@ -6,6 +6,8 @@ export interface XdsPeer {
   readonly nodeId: string;
   /** The node's id and the gRPC library, for the log and the list of watchers. */
   readonly agent: string;
+  /** Unlike a gRPC client, Envoy uses no new or changed cluster until it has been sent the cluster's assignment. */
+  readonly isEnvoy: boolean;
   /** It is empty if the client names no region. */
   readonly region: string;
   /** It is empty if the client names no zone. */
@@ -25,6 +27,7 @@ export function peerOf(node: ClientNode | null): XdsPeer {
   return {
     nodeId: shownText(node?.id ?? '', token, maxNodeIdCharacters).replace(/[^\w.:~/@+=-]/g, '?'),
     agent: shownText(agent, token, maxAgentCharacters),
+    isEnvoy: node?.user_agent_name === 'envoy',
     region: shortened(node?.locality?.region ?? '', maxLocalityCharacters),
     zone: shortened(node?.locality?.zone ?? '', maxLocalityCharacters),
     token,

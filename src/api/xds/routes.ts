@@ -52,9 +52,10 @@ export class Routes {
 
   /**
    * Replaces the names that the client wants.
+   * @param wantsAll whether the client has asked for all listeners, and so expects a response even without names
    * @param resumedVersion the version in the first request of a stream
    */
-  want(names: ReadonlySet<string>, resumedVersion?: string): void {
+  want(names: ReadonlySet<string>, wantsAll: boolean, resumedVersion?: string): void {
     this.close();
     this.#all = [...names].map((text) => ({ text, name: parseXdsName(text, this.#options.datacenter), policy: {} }));
     this.#byService = new Map();
@@ -65,9 +66,9 @@ export class Routes {
       else this.#byService.set(route.name.service, [route]);
     }
     this.readAgain();
-    this.#isUnsent = names.size > 0;
+    this.#isUnsent = names.size > 0 || wantsAll;
     this.#version = markOf([...names].sort().join(' '));
-    if (resumedVersion === this.#version) this.#keepRoutes();
+    if (resumedVersion === this.#version && names.size > 0) this.#keepRoutes();
   }
 
   /**
@@ -134,7 +135,7 @@ function viewOf(text: string, name: XdsName): ListingView<CallPolicy> {
       for (const instance of instances) {
         if (slice.isOver()) yield;
         const { interfaces, metadata } = instance.registration;
-        if (!isSelected(instance) || !xdsEndpointOf(interfaces)) continue;
+        if (!isSelected(instance) || !xdsEndpointOf(interfaces, name.interfaceType)) continue;
         policy = policy ? commonPolicy(policy, policyIn(metadata)) : policyIn(metadata);
         // No further instance can bring a setting back.
         if (policy.retries === undefined && policy.timeoutMs === undefined) break;

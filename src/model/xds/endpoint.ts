@@ -1,31 +1,43 @@
-/** Which instances xDS can offer to gRPC clients. The xDS server, the registration warnings and the web UI share this rule. */
+/** Which instances xDS can offer to its clients. The xDS server, the registration warnings and the web UI share this rule. */
 
 import { type Endpoint, endpointOf } from '../endpoints.ts';
 
 /**
  * The reason why xDS cannot offer an instance:
  *
- * - `no_interface`: the instance has no `gRPC` interface.
- * - `no_port`: the `gRPC` interface is not a host with a port.
- * - `host_name`: the host is not an IP address. gRPC clients reject a whole service if one of its endpoints has a name.
+ * - `no_interface`: the instance lacks the interface.
+ * - `no_port`: the interface is not a host with a port.
+ * - `host_name`: the host is not an IP address. gRPC clients and Envoy reject a whole service if one endpoint has a name.
  */
 export type XdsObstacle = 'no_interface' | 'no_port' | 'host_name';
 
 type Interfaces = Readonly<Record<string, string>>;
 
-/** Returns why xDS cannot offer an instance with these interfaces, or `null` if it can. */
+/** Returns why xDS cannot offer the `gRPC` interface of an instance, or `null` if it can. */
 export function xdsObstacleOf(interfaces: Interfaces): XdsObstacle | null {
-  const found = examine(interfaces);
+  const found = examine(interfaces.gRPC);
   return typeof found === 'string' ? found : null;
 }
 
-/** Returns the IP address and the port that xDS offers for an instance. Equal addresses have the same text. */
-export function xdsEndpointOf(interfaces: Interfaces): Endpoint | null {
-  const found = examine(interfaces);
+/**
+ * Returns the IP address and the port that xDS offers for an instance. Equal addresses have the same text.
+ * @param type the interface that a client has named, in any case. Without it, the client gets the interface `gRPC`
+ */
+export function xdsEndpointOf(interfaces: Interfaces, type?: string): Endpoint | null {
+  const found = examine(type === undefined ? interfaces.gRPC : addressOf(interfaces, type));
   return typeof found === 'string' ? null : found;
 }
 
-function examine({ gRPC: address }: Interfaces): Endpoint | XdsObstacle {
+/** A name cannot have a dot in its interface, so a hyphen stands for it, as in the labels of versions. */
+const labelOf = (type: string): string => type.toLowerCase().replaceAll('.', '-');
+
+function addressOf(interfaces: Interfaces, type: string): string | undefined {
+  if (Object.hasOwn(interfaces, type)) return interfaces[type];
+  const label = labelOf(type);
+  return Object.entries(interfaces).find(([each]) => labelOf(each) === label)?.[1];
+}
+
+function examine(address: string | undefined): Endpoint | XdsObstacle {
   if (address === undefined) return 'no_interface';
   const endpoint = endpointOf(address);
   if (!endpoint) return 'no_port';

@@ -116,7 +116,6 @@ test.each([
 ] as const)('a request for every %s, with the names %j, is logged and gets no resource', async (type, names) => {
   const { xds } = await newRegistry();
   const stream = xds.open().ask(type, names).ask(type, names);
-  stream.stream.end();
-  expect(await stream.end()).toMatchObject({ responses: 0 });
+  expect((await stream.next()).resources).toEqual({});
   expect(xds.logged).toMatchObject([{ type, msg: expect.stringContaining('static cluster') }]);
 });

@@ -34,6 +34,8 @@ export interface XdsResponse {
   readonly resources: Readonly<Record<string, readonly ShownGroup[]>>;
   /** The action of each listener's route, by the listener's name. */
   readonly routes: Readonly<Record<string, object>>;
+  /** The resources with all their fields. */
+  readonly messages: readonly object[];
 }
 
 interface GroupMessage {
@@ -61,6 +63,7 @@ function responseOf(bytes: Buffer): XdsResponse {
     nonce,
     resources: Object.fromEntries(entries),
     routes: Object.fromEntries(routes),
+    messages: resources.map(({ value }: { value: Uint8Array }) => decode(messageTypes[type], value)),
   };
 }
 
@@ -130,6 +133,8 @@ export class RawXdsStream {
     return { ...(await this.#ended), responses };
   }
 }
+
+export const envoyNode = { id: 'edge-1', user_agent_name: 'envoy' };
 
 export const nodeWithToken = (string_value: string) => ({
   metadata: { fields: [{ key: 'token', value: { string_value } }] },

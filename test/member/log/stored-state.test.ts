@@ -11,7 +11,7 @@ import { nextStep } from '../../../src/model/advice/next-step.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import type { RegistryState } from '../../../src/registry/registry-state.ts';
 import { serveDns } from '../../api/dns/dns-member.ts';
-import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
+import { envoyNode, grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { HandClock } from '../hand-clock.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 import { testContext } from '../test-context.ts';
@@ -241,4 +241,19 @@ test('answers xDS, postpones the name of a leader, and does not move a client ba
   expect(await during(newer.end())).toMatchObject({ code: status.UNAVAILABLE, responses: 0 });
   await cluster.start('b');
   expect(Object.keys((await during(stream.next())).resources)).toEqual(['leader.billing']);
+});
+
+test('lets a new Envoy start without a leader of its service, and takes no leader from an Envoy that returns', async () => {
+  const { cluster, clock, restartAlone } = await runningCluster();
+  const xds = await serveXds(await restartAlone(10_000));
+  onTestFinished(() => xds.close());
+  const during = <T>(work: Promise<T>) => clock.during(work, 'a response', hourMs);
+  const names = ['leader.billing', 'web'];
+  const starting = xds.open(envoyNode).ask('assignment', names);
+  const { version, resources } = await during(starting.next());
+  expect(resources['leader.billing']).toEqual([]);
+  const returning = xds.open(envoyNode).ask('assignment', names, { version_info: version });
+  expect(Object.keys((await during(returning.next())).resources)).toEqual(['web']);
+  await cluster.start('b');
+  expect((await during(starting.next())).resources['leader.billing']).toHaveLength(1);
 });
