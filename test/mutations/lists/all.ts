@@ -8,6 +8,7 @@ import { fleetMutations } from './fleet.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
+import { massRestartMutations } from './mass-restarts.ts';
 import { memberMutations } from './member.ts';
 import { membershipMutations } from './membership.ts';
 import { operationMutations } from './operation.ts';
@@ -47,6 +48,7 @@ const layers = [
   clientPartitionMutations,
   apiMutations,
   storageMutations,
+  massRestartMutations,
   typescriptClientMutations,
   pythonClientMutations,
 ];

@@ -380,7 +380,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: 38,
     title: 'A change is held against the conditions of every watcher',
     file: 'src/member/service/watch-hub.ts',
-    search: 'for (const topic of this.#waiting.size === 0 ? [] : topicsOf(event)) {',
+    search: 'for (const topic of topicsOf(event)) {',
     replacement: 'for (const topic of topicsOf(event) && this.#waiting.keys()) {',
     caughtBy: [{ test: 'test/member/service/watch-hub.test.ts', named: 'watch fan-out' }],
   },
@@ -488,7 +488,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A snapshot is deleted while it is being sent',
     file: 'src/member/log/snapshot-keeper.ts',
-    search: 'return !this.#isNeeded() || this.#trigger.isOverdue(snapshotBytes);',
+    search: 'return !this.#isNeeded() || this.#trigger.isOverdue;',
     replacement: 'return true;',
     caughtBy: [
       { test: 'test/member/log/snapshot-transfers.test.ts', named: 'keeps a snapshot while it is being sent' },
@@ -499,7 +499,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'The log of a leader grows for as long as a follower takes to receive a snapshot',
     file: 'src/member/log/snapshot-keeper.ts',
-    search: 'return !this.#isNeeded() || this.#trigger.isOverdue(snapshotBytes);',
+    search: 'return !this.#isNeeded() || this.#trigger.isOverdue;',
     replacement: 'return !this.#isNeeded();',
     caughtBy: [
       { test: 'test/member/log/snapshot-transfers.test.ts', named: 'postpones the next snapshot only for so long' },

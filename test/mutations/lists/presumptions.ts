@@ -9,8 +9,8 @@ export const presumptionMutations: readonly Mutation[] = [
     problem: 36,
     title: 'A cold start takes the traffic from running instances',
     file: executor,
-    search: 'presumes ? presumptionOf(before, this.featureLevel >= failedChecksLevel) : undefined',
-    replacement: 'undefined',
+    search: 'presumes ? yield* this.#findingFormerPrimaries(true) : null',
+    replacement: 'null',
     caughtBy: [{ simulatorSeeds: 30 }, { simulatorSeeds: 12, world: 'checks' }],
   },
   {

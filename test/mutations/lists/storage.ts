@@ -312,8 +312,9 @@ export const storageMutations: readonly Mutation[] = [
     problem: 37,
     title: 'Changes that are applied again after a restart are stored twice',
     file: 'src/history/archive/event-archive.ts',
-    search: 'event.revision <= this.lastRevision || ',
-    replacement: '',
+    search:
+      'if (last <= this.lastRevision) return;\n    this.#waiting.push(change, Math.max(first, this.lastRevision + 1), last);',
+    replacement: 'this.#waiting.push(change, first, last);',
     caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'are not stored twice' }],
   },
 ];
