@@ -147,6 +147,32 @@ describe('SPIFFE', async () => {
   });
 });
 
+describe('Keycloak with client credentials', () => {
+  const iss = 'https://keycloak.example.com/realms/acme';
+  const client = { iss, aud: ['manifest-workloads', 'account'], client_id: 'svc-billing' };
+
+  test.each([
+    ['the intended client', { scope: 'email profile registry-write' }, ['billing']],
+    ['a scope with a longer name', { scope: 'email registry-writers' }, 'forbidden'],
+    ['a person at that client', { scope: 'registry-write', client_id: undefined, azp: 'svc-billing' }, 'forbidden'],
+  ])('%s', async (_what, claims, expected) => {
+    const token = key.sign({ ...client, ...claims });
+    expect(await outcomeOf(recipe('Keycloak with client credentials'), token)).toEqual(expected);
+  });
+});
+
+describe('Entra ID', () => {
+  const application = { iss: 'https://sts.windows.net/TENANT_ID/', aud: 'api://APPLICATION_ID', appid: 'an-id' };
+
+  test.each([
+    ['the intended application', { roles: ['svc-billing'] }, ['billing']],
+    ['an application without a role', {}, 'forbidden'],
+    ['another directory', { roles: ['svc-billing'], iss: 'https://sts.windows.net/OTHER/' }, 'unknown issuer'],
+  ])('%s', async (_what, claims, expected) => {
+    expect(await outcomeOf(recipe('Entra ID'), key.sign({ ...application, ...claims }))).toEqual(expected);
+  });
+});
+
 describe('people', () => {
   const person = { iss: 'https://login.acme.example', aud: 'manifest-ui', groups: ['staff', 'team-billing'] };
   const member = { write: ['billing'], environments: ['staging'], admin: false };
