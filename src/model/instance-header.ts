@@ -33,10 +33,12 @@ export interface RegistrationHeader
   unpack?(): Registration;
   /** Parses only these two fields, which are a small part of what a host agent registers. */
   locate?(): Pick<Registration, 'interfaces' | 'metadata'>;
+  /** Returns false if no address contains a match of the pattern. It parses nothing. */
+  mayHaveAddressWith?(pattern: RegExp): boolean;
 }
 
 /** The fields that a registration and its profile have in common. */
-export interface SharedFields extends Omit<RegistrationHeader, 'id' | 'unpack' | 'locate'> {
+export interface SharedFields extends Omit<RegistrationHeader, 'id' | 'unpack' | 'locate' | 'mayHaveAddressWith'> {
   /** The addresses of a profile are empty, so this type hides them. Use `interfaceTypesOf` or `hasInterface`. */
   readonly interfaces: unknown;
 }
