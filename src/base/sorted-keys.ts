@@ -52,7 +52,11 @@ export class SortedKeys {
 /** Position of the first key that is not before `bound`. */
 export function lowerBound<Key extends string | number>(sorted: ArrayLike<Key>, bound: Key): number;
 /** Position of the first item whose key is not before `bound`. */
-export function lowerBound<Item>(sorted: readonly Item[], bound: string, keyOf: (item: Item) => string): number;
+export function lowerBound<Item, Key extends string | number>(
+  sorted: readonly Item[],
+  bound: Key,
+  keyOf: (item: Item) => Key,
+): number;
 export function lowerBound(
   sorted: ArrayLike<unknown>,
   bound: string | number,

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { Command, RegistryEvent } from '../../src/model/machine.ts';
+import { eventsOf } from '../../src/registry/catalog/status-runs.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
@@ -662,12 +663,12 @@ describe('an entry that concerns many instances', () => {
     let step = applying.next();
     for (; !step.done; step = applying.next()) {
       slices++;
-      events.push(...step.value);
+      events.push(...step.value.flatMap(eventsOf));
       expect([state.appliedIndex, state.position.term, state.isApplying]).toEqual([appliedIndex, term, true]);
       expect(events.at(-1)?.revision ?? state.position.revision).toBe(state.position.revision);
       expect(() => captureOf(state)).toThrow('applied only in part');
     }
-    events.push(...step.value.events);
+    events.push(...step.value.events.flatMap(eventsOf));
     expect(slices).toBeGreaterThanOrEqual(5);
     expect(events).toHaveLength(command.type === 'heartbeats' ? 0 : 1_000);
     expect([state.appliedIndex, state.isApplying]).toEqual([appliedIndex + 1, false]);

@@ -22,6 +22,7 @@ import {
   commitOfLevelTwelve,
 } from '../process/released-programs.ts';
 import { RandomLog } from './random-commands.ts';
+import { RestartLog } from './restart-log.ts';
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
@@ -80,16 +81,23 @@ describe.each([
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  test.each(seeds)('a random log gives the same results, events, searches and snapshots (seed %i)', (seed) => {
-    const log = new RandomLog(seed);
+  test.each(seeds)('a random log gives the same results, events, searches and snapshots (seed %i)', (seed) =>
+    compare(new RandomLog(seed), 2_000),
+  );
+
+  test.each(seeds)('so does a log with many restarts of routine instances (seed %i)', (seed) =>
+    compare(new RestartLog(seed), 400),
+  );
+
+  function compare(log: RandomLog, entries: number): void {
     const [truth, steady] = [new released.RegistryState(), new RegistryState()];
     let restarted = new RegistryState();
     let restarts = 0;
-    for (let index = 1; index <= 2_000; index++) {
+    for (let index = 1; index <= entries; index++) {
       const bytes = atLevel(releasedLevel, log.next(steady));
       const expected = plain(truth.apply(index, bytes));
       for (const state of [steady, restarted]) expect(plain(state.apply(index, bytes))).toEqual(expected);
-      if (index % 100 !== 0) continue;
+      if (index % (entries / 20) !== 0) continue;
       const snapshot = Buffer.concat([...released.encodeCapture(inOneGo(truth.capturing()))]);
       expect(bytesOf(captureOf(restarted)).toString()).toBe(snapshot.toString());
       if (truth.position.featureLevel === releasedLevel) {
@@ -103,5 +111,5 @@ describe.each([
       expect(answersOf(restarted, filters)).toEqual(answersOf(truth, filters));
     }
     expect(restarts).toBeGreaterThan(10);
-  });
+  }
 });

@@ -19,6 +19,7 @@ const skipped = new Set([
   // These fields only live while one entry is applied.
   'CommandExecutor.events',
   'CommandExecutor.#packer',
+  'CommandExecutor.routine',
   'CommandExecutor.#actor',
   'CommandExecutor.#reason',
   'BareLeases.changes',

@@ -1,6 +1,8 @@
+import type { Clock } from '../../base/clock.ts';
 import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { freeBytesIn } from '../../storage/free-space.ts';
+import { type Database, syncLogs } from './archive-pages.ts';
 
 /** Nothing is written with less free space than this: after a failed write, LevelDB can refuse all later writes. */
 export const leastFreeBytes = 32 * 1024 ** 2;
@@ -16,6 +18,8 @@ export interface ArchiveLimits {
   readonly recentBytes: number;
   /** The limit for the estimated heap of replaced and removed registrations that wait to be stored. */
   readonly replacedBytes: number;
+  /** The limit for the estimated heap of the changes that are omitted on disk, and that watches still get. */
+  readonly omittedBytes: number;
   /** The most changes of status that are stored in a second, unless too many of them wait. */
   readonly statusEventsPerRound: number;
   /** Returns whether heartbeats wait for this member. It then stores fewer changes of status in a second. */
@@ -27,6 +31,9 @@ export interface ArchiveLimits {
   readonly reserveBytes: () => number;
   /** The archive may keep this much within the reserve, so that watches can resume on a small disk too. */
   readonly newestBytes: number;
+  /** Only the simulator replaces the clock and the sync. The timers must not keep the process alive. */
+  readonly clock: Pick<Clock, 'wallMs' | 'after'>;
+  readonly sync: (database: Database) => Promise<void>;
 }
 
 export const defaultLimits: ArchiveLimits = {
@@ -34,12 +41,21 @@ export const defaultLimits: ArchiveLimits = {
   maxBytes: 1024 ** 3,
   recentBytes: processBudget.archive,
   replacedBytes: processBudget.unstoredEvents,
+  omittedBytes: processBudget.unstoredEvents,
   statusEventsPerRound: 2_000,
   isBusy: () => processScheduler.backlog.isSlow,
   mostFullMs: 5_000,
   freeBytes: freeBytesIn,
   reserveBytes: () => 0,
   newestBytes: 8 * 1024 ** 2,
+  clock: {
+    wallMs: () => Date.now(),
+    after(delayMs, callback) {
+      const timer = setTimeout(callback, delayMs).unref();
+      return () => clearTimeout(timer);
+    },
+  },
+  sync: syncLogs,
 };
 
 /** Returns the size that an archive of `sizeBytes` may have. Nothing may be written unless the result is positive. */

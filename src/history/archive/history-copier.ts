@@ -1,6 +1,6 @@
 import type { NodeId } from '../../raft/types.ts';
 import type { HistoryPageMessage, HistoryRequest } from '../../transport/transport.ts';
-import { decodeEvents, encodeEvents } from '../event-page.ts';
+import { decodeEvents, encodePage } from '../event-page.ts';
 import type { EventArchive } from './event-archive.ts';
 
 /** How long to wait before the next member is asked. A member that does not have the events sends no response. */
@@ -57,8 +57,9 @@ export class HistoryCopier {
 
   async #respond(to: NodeId, { revision }: HistoryRequest): Promise<void> {
     const events = await this.#archive.pageUpTo(revision, `member ${to}`);
-    // A page is always sent in its oldest format, which every release can read.
-    if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodeEvents(events)) });
+    // A page is always sent in its oldest format, which every release can read. Omissions occur only in a cluster
+    // whose members all know them.
+    if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodePage(events, 0)) });
   }
 
   async #store({ data }: HistoryPageMessage): Promise<void> {

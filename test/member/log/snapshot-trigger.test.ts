@@ -1,156 +1,212 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { systemRandom } from '../../../src/base/runtime/system-facilities.ts';
 import { SnapshotTrigger } from '../../../src/member/log/snapshot-trigger.ts';
+import type { ChangeType } from '../../../src/model/records.ts';
 
-const settings = { snapshotEveryEntries: 100, snapshotEveryBytes: 10_000 };
+const small = { snapshotEveryEntries: 100, snapshotEveryBytes: 10_000 };
+const usual = { snapshotEveryEntries: 50_000, snapshotEveryBytes: 64 * 1024 ** 2 };
+const tickMs = 50;
 
-const alone = () => ({ members: 1, instances: 1_000_000 });
+/** A member that asks its trigger in each tick. */
+class Member {
+  members = 1;
+  snapshotBytes = 0;
+  askedForBytes = 0;
+  isStarting = false;
+  isBusy = false;
+  nowMs = 0;
+  readonly trigger: SnapshotTrigger;
 
-/** Entries of `bytes` each that it takes until a snapshot is due. */
-function entriesUntilDue(trigger: SnapshotTrigger, snapshotBytes: number, bytes: number): number {
-  let entries = 0;
-  while (!trigger.mayBegin(0, alone, () => snapshotBytes)) {
-    trigger.applied(bytes);
-    entries++;
+  constructor(instances: number, settings = usual) {
+    const circumstances = {
+      members: () => this.members,
+      instances: () => instances,
+      snapshotBytes: () => {
+        this.askedForBytes++;
+        return this.snapshotBytes;
+      },
+      isStarting: () => this.isStarting,
+      isBusy: () => this.isBusy,
+    };
+    this.trigger = new SnapshotTrigger(settings, circumstances, systemRandom);
   }
-  return entries;
+
+  get mayBegin(): boolean {
+    return this.trigger.mayBegin(this.nowMs);
+  }
+
+  change(type: ChangeType, count: number): void {
+    for (let left = count; left > 0; left--) this.trigger.cost.changed(type);
+  }
+
+  /** Returns how long it takes until a snapshot begins, or `null` if none begins in this time. */
+  run(forMs: number, inEachTick = (): void => {}): number | null {
+    for (let passedMs = tickMs; passedMs <= forMs; passedMs += tickMs) {
+      this.nowMs += tickMs;
+      inEachTick();
+      if (this.mayBegin) return passedMs;
+    }
+    return null;
+  }
+
+  /** Applies the log that it started with and a cold start, which takes two seconds. */
+  replay(registrations: number, routineChanges: number): void {
+    this.isStarting = true;
+    this.trigger.applied(1);
+    this.change('registered', registrations);
+    this.trigger.cost.changedRoutinely(routineChanges);
+    expect(this.run(2_000)).toBeNull();
+    this.isStarting = false;
+  }
+
+  /** Returns how many entries of this size it takes until a snapshot is due. */
+  entriesUntilDue(bytes: number): number {
+    let entries = 0;
+    for (; !this.mayBegin; entries++) this.trigger.applied(bytes);
+    return entries;
+  }
 }
 
-test.each([
-  ['after so many entries', 1, 0, 0, 100],
-  ['after so many bytes, when they come first', 500, 0, 0, 20],
-  ['no later after one of as many instances as are easily written', 1, 100, 0, 100],
-  ['after half as many entries as the last one had instances, when that is more', 1, 2_500, 0, 1_250],
-  ['after half as many bytes as the last one had, when that is more', 500, 0, 30_000, 30],
-  ['by entries, where the last one was large', 1, 0, 1_000_000, 100],
-  ['by bytes, where it had many instances', 500, 1_000_000, 0, 20],
-])('a snapshot is due %s', (_when, bytes, instances, snapshotBytes, entries) => {
-  const trigger = new SnapshotTrigger(settings, instances, systemRandom);
-  expect(entriesUntilDue(trigger, snapshotBytes, bytes)).toBe(entries);
-  trigger.begin(instances);
-  expect(entriesUntilDue(trigger, snapshotBytes, bytes)).toBe(entries);
+describe('the length of the log', () => {
+  test.each([
+    ['after so many entries', 1, 0, 0, 100],
+    ['after so many bytes, when they come first', 500, 0, 0, 20],
+    ['no later after one of as many instances as are easily written', 1, 100, 0, 100],
+    ['after half as many entries as the last one had instances, when that is more', 1, 2_500, 0, 1_250],
+    ['after half as many bytes as the last one had, when that is more', 500, 0, 30_000, 30],
+    ['by entries, where the last one was large', 1, 0, 1_000_000, 100],
+    ['by bytes, where it had many instances', 500, 1_000_000, 0, 20],
+  ])('a snapshot is due %s', (_when, bytes, instances, snapshotBytes, entries) => {
+    const member = Object.assign(new Member(instances, small), { snapshotBytes });
+    expect(member.entriesUntilDue(bytes)).toBe(entries);
+    member.trigger.begin(instances);
+    expect(member.entriesUntilDue(bytes)).toBe(entries);
+  });
+
+  test('a log that only grows has snapshots further and further apart, and never none', () => {
+    const member = new Member(0, small);
+    const apart: number[] = [];
+    for (let instances = 0; apart.length < 5; member.trigger.begin(instances)) {
+      apart.push(member.entriesUntilDue(1));
+      instances += apart.at(-1) ?? 0;
+    }
+    expect(apart).toEqual([100, 100, 100, 150, 225]);
+  });
+
+  test('the size of the last snapshot is not asked for before the settings alone would have one taken', () => {
+    const member = new Member(0, small);
+    expect(member.entriesUntilDue(500)).toBe(20);
+    expect(member.askedForBytes).toBe(1);
+  });
 });
 
-test('a log that only grows has snapshots further and further apart, and never none', () => {
-  const trigger = new SnapshotTrigger(settings, 0, systemRandom);
-  const apart: number[] = [];
-  for (let instances = 0; apart.length < 5; trigger.begin(instances)) {
-    apart.push(entriesUntilDue(trigger, 0, 1));
-    instances += apart.at(-1) ?? 0;
-  }
-  expect(apart).toEqual([100, 100, 100, 150, 225]);
+describe('the cost of a replay', () => {
+  test.each([
+    ['by 10,000 instances', 50_000, 0, 10_000],
+    ['by a tenth, when that is more', 50_000, 300_000, 30_000],
+    ['by a tenth of a raised setting, when that is more', 1_000_000, 0, 100_000],
+  ])('a snapshot is due, but never overdue, when the fleet has grown %s', (_, snapshotEveryEntries, before, growth) => {
+    const member = new Member(before, { ...usual, snapshotEveryEntries });
+    member.change('registered', growth - 1);
+    expect(member.mayBegin).toBe(false);
+    member.change('registered', 1);
+    expect(member.mayBegin).toBe(true);
+    member.trigger.begin(before + growth);
+    expect(member.mayBegin).toBe(false);
+    member.change('registered', 10 * growth);
+    expect(member.trigger.isOverdue).toBe(false);
+  });
+
+  test.each([
+    [100_000, 50_000],
+    [10_000, 500_000],
+  ])('%i instances that only send heartbeats every 10 s get a snapshot every %i ms', (instances, everyMs) => {
+    const member = new Member(instances);
+    expect(member.run(600_000, () => member.trigger.cost.renewed((instances * tickMs) / 10_000))).toBe(everyMs);
+  });
+
+  test.each([
+    ['two seconds after a wave of registrations', 'registered', 25, 0, 2_000],
+    ['two seconds after a wave of removals', 'deregistered', 100, 0, 2_000],
+    ['although a few registrations follow the wave', 'registered', 25, 5, 2_000],
+    ['not while registrations go on', 'registered', 25, 20, null],
+    ['not after few registrations', 'registered', 5, 0, null],
+  ] as const)('a pause causes a snapshot: %s', (_, type, inEachTick, inEachSecondAfterwards, expectedMs) => {
+    const member = new Member(100_000);
+    expect(member.run(10_000, () => member.change(type, inEachTick))).toBeNull();
+    const trickle = () => member.change('registered', member.nowMs % 1_000 === 0 ? inEachSecondAfterwards : 0);
+    expect(member.run(30_000, trickle)).toBe(expectedMs);
+  });
+
+  test('the time in which the process was stopped is no pause', () => {
+    const member = new Member(100_000);
+    member.change('registered', 5_000);
+    expect(member.mayBegin).toBe(false);
+    member.nowMs += 30_000;
+    expect(member.mayBegin).toBe(false);
+    expect(member.run(5_000)).toBe(2_000);
+  });
+
+  test('a snapshot that a pause has caused does not begin in the next wave', () => {
+    for (const member of Array.from({ length: 20 }, () => Object.assign(new Member(100_000), { members: 7 }))) {
+      member.change('registered', 2_000);
+      if (member.run(2_100) === null) expect(member.run(13_000, () => member.change('registered', 25))).toBeNull();
+    }
+  });
 });
 
-test.each([
-  ['by 10,000 instances', 50_000, 0, 10_000],
-  ['by a tenth, when that is more', 50_000, 300_000, 30_000],
-  ['by a tenth of a raised setting, when that is more', 1_000_000, 0, 100_000],
-])('a snapshot is due, but never overdue, when the fleet has grown %s', (_, snapshotEveryEntries, before, growth) => {
-  const trigger = new SnapshotTrigger({ ...settings, snapshotEveryEntries }, before, systemRandom);
-  const mayBeginWith = (instances: number) => {
-    trigger.applied(1, instances);
-    return trigger.mayBegin(0, alone, () => 0);
-  };
-  expect(mayBeginWith(before + growth - 1)).toBe(false);
-  expect(mayBeginWith(before + growth)).toBe(true);
-  trigger.begin(before + growth);
-  expect(mayBeginWith(before + growth)).toBe(false);
-  mayBeginWith(before + 100 * growth);
-  expect(trigger.isOverdue(() => 0)).toBe(false);
+describe('a start', () => {
+  test.each([
+    ['a cold start', 0, 100_000],
+    ['a wave of registrations', 9_000, 0],
+  ])('that has replayed %s gets a snapshot after half a second of calm', (_, registrations, routineChanges) => {
+    const member = Object.assign(new Member(100_000), { members: 3 });
+    member.replay(registrations, routineChanges);
+    expect(member.run(10_000, () => member.trigger.cost.changedRoutinely(500))).toBe(500);
+  });
+
+  test('that has replayed little gets no snapshot', () => {
+    const member = new Member(100_000);
+    member.replay(100, 1_000);
+    expect(member.run(60_000)).toBeNull();
+  });
+
+  test('takes no snapshot during its replay, however long the log is', () => {
+    const member = new Member(100_000);
+    member.replay(100_000, 0);
+    expect(member.mayBegin).toBe(true);
+  });
 });
 
-test('the size of the last snapshot is not asked for before the settings alone would have one taken', () => {
-  const trigger = new SnapshotTrigger(settings, 0, systemRandom);
-  let asked = 0;
-  const isDue = () =>
-    trigger.mayBegin(0, alone, () => {
-      asked++;
-      return 0;
-    });
-  for (let entries = 0; entries < 19; entries++) {
-    trigger.applied(500);
-    expect(isDue()).toBe(false);
-  }
-  expect(asked).toBe(0);
-  trigger.applied(500);
-  expect(isDue()).toBe(true);
-  expect(asked).toBe(1);
+describe('a busy member', () => {
+  test('begins its snapshot half a second after the overload or the resumed watches', () => {
+    const member = Object.assign(new Member(100_000), { isBusy: true });
+    member.replay(12_000, 100_000);
+    expect(member.run(60_000)).toBeNull();
+    member.isBusy = false;
+    expect(member.run(10_000)).toBe(500);
+  });
+
+  test('that is never calm still limits its log and the cost of a replay', () => {
+    expect(Object.assign(new Member(100, small), { isBusy: true }).entriesUntilDue(1)).toBe(400);
+    const member = Object.assign(new Member(100_000), { isBusy: true });
+    expect(member.run(600_000, () => member.trigger.cost.renewed(500))).toBe(200_000);
+  });
 });
 
-/** When a snapshot that is due from 1,000 ms on may begin, to 50 ms. */
-function beginsAtMs(trigger: SnapshotTrigger, now: { readonly members: number; readonly instances: number }): number {
-  for (let entries = 0; entries < 100; entries++) trigger.applied(1);
-  for (let nowMs = 1_000; ; nowMs += 50) {
-    if (
-      trigger.mayBegin(
-        nowMs,
-        () => now,
-        () => 0,
-      )
-    )
-      return nowMs;
-  }
+/** Returns when a snapshot that is due at once begins. */
+function beginsAtMs(members: number, instances: number): number | null {
+  const member = Object.assign(new Member(instances), { members });
+  member.change('registered', 100_000);
+  return member.run(10_000, () => member.change('registered', 25));
 }
 
 test('members that have counted the same entries begin at times of their own, within what all their snapshots take', () => {
-  const members = Array.from({ length: 50 }, () => new SnapshotTrigger(settings, 0, systemRandom));
-  const times = members.map((trigger) => beginsAtMs(trigger, { members: 3, instances: 100_000 }));
+  const times = Array.from({ length: 50 }, () => beginsAtMs(3, 100_000) ?? Number.POSITIVE_INFINITY);
   expect(new Set(times).size).toBeGreaterThan(20);
-  expect(Math.max(...times)).toBeLessThanOrEqual(1_000 + 4_000);
-});
-
-test('a snapshot that is due after the replay of a start waits for the first heartbeats', () => {
-  const trigger = new SnapshotTrigger(settings, 0, systemRandom);
-  trigger.replayed(1_000, 100_000);
-  expect(beginsAtMs(trigger, { members: 1, instances: 100_000 })).toBe(11_000);
-});
-
-test('growth that a start has replayed causes no snapshot', () => {
-  const trigger = new SnapshotTrigger({ ...settings, snapshotEveryEntries: 50_000 }, 80_000, systemRandom);
-  trigger.applied(1, 100_000);
-  trigger.replayed(0, 100_000);
-  trigger.applied(1, 100_000);
-  expect(trigger.mayBegin(60_000, alone, () => 0)).toBe(false);
+  expect(Math.max(...times)).toBeLessThanOrEqual(tickMs + 4_000);
 });
 
 test('a snapshot of few instances, or of a member that is alone, does not wait', () => {
-  for (const now of [
-    { members: 3, instances: 20 },
-    { members: 1, instances: 1_000_000 },
-  ]) {
-    expect(beginsAtMs(new SnapshotTrigger(settings, 0, systemRandom), now)).toBe(1_000);
-  }
-});
-
-test.each([
-  ['two seconds after a wave of registrations', 500, 0, 12],
-  ['two seconds after a wave of removals', -500, 0, 12],
-  ['although a few registrations follow the wave', 500, 5, 12],
-  ['not while registrations go on', 500, 100, null],
-  ['not after few registrations', 50, 0, null],
-])('a pause causes one snapshot: %s', (_, inWave, afterwards, expected) => {
-  let instances = 100_000;
-  const trigger = new SnapshotTrigger(settings, instances, systemRandom);
-  const seconds: number[] = [];
-  for (let second = 1; second <= 40; second++) {
-    instances += second <= 10 ? inWave : afterwards;
-    trigger.applied(1, instances);
-    if (!trigger.mayBegin(1_000 * second, alone, () => 0)) continue;
-    seconds.push(second);
-    trigger.begin(instances);
-  }
-  expect(seconds).toEqual(expected === null ? [] : [expected]);
-});
-
-test('the time in which the process was stopped is no pause of the registrations', () => {
-  const trigger = new SnapshotTrigger(settings, 100_000, systemRandom);
-  trigger.applied(1, 105_000);
-  const beginsAt = (nowMs: number) => trigger.mayBegin(nowMs, alone, () => 0);
-  expect([0, 30_000, 31_000, 32_000].map(beginsAt)).toEqual([false, false, false, true]);
-});
-
-test.each([true, false])('five heartbeats of each instance are worth only a cheap snapshot: %s', (isCheap) => {
-  const trigger = new SnapshotTrigger(settings, 100_000, systemRandom);
-  trigger.renewed(500_000, isCheap);
-  expect(trigger.mayBegin(0, alone, () => 0)).toBe(isCheap);
+  expect([beginsAtMs(3, 20), beginsAtMs(1, 1_000_000)]).toEqual([tickMs, tickMs]);
 });
