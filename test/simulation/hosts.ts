@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
+import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/backup/backup-files.ts';
 import { Member } from '../../src/member/member.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
@@ -41,6 +42,8 @@ export interface Host {
   backlog: Backlog;
   probes?: Probes;
   storageObserver?: StorageObserver;
+  /** Without it, the member has no history on disk. */
+  archiveOf?: (process: SimulatedProcess) => EventArchive | undefined;
 }
 
 /** A registration that was acknowledged by a member of this cluster. */
@@ -175,6 +178,7 @@ export class Hosts {
           storage: host.storageObserver ? new ObservedStorage(storage, host.storageObserver) : storage,
           transport: this.network.transport(host.address, process, () => {}, initialVoters),
           probes: host.probes,
+          archive: host.archiveOf?.(process),
           logger: silent,
           metrics: silentMetrics,
         },

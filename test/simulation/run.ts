@@ -27,7 +27,7 @@
  *   requests again within a bounded time, as soon as any majority of its members can reach each other.
  *
  * Some scenarios of the simulator check further properties of one feature: health checks, locks, sources (instances
- * copied from another system), regions, host agents, readiness, or drains (taking an instance out of traffic). Each of these
+ * copied from another system), regions, host agents, readiness, mass restarts, or drains (taking an instance out of traffic). Each of these
  * scenarios has a file, such as `test/simulation/locks-run.ts`, whose opening comment lists the properties.
  */
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
@@ -49,6 +49,7 @@ import { Holders } from './holders.ts';
 import { Ledger } from './ledger.ts';
 import { LevelsRun } from './levels-run.ts';
 import { LocksRun } from './locks-run.ts';
+import { MassRestartRun } from './mass-restart-run.ts';
 import { MembershipRun } from './membership-run.ts';
 import { OldCopyRun } from './old-copy-run.ts';
 import { OverloadRun } from './overload-run.ts';
@@ -101,6 +102,7 @@ const operatorRuns = {
   agents: AgentsRun,
   fleet: FleetRun,
   drains: DrainsRun,
+  'mass-restart': MassRestartRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

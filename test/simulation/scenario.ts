@@ -140,6 +140,7 @@ export const worldKinds = [
   'drains',
   'slow-disk',
   'readiness',
+  'mass-restart',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -152,6 +153,7 @@ const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   'slow-link': ['sources'],
   healing: ['drains'],
   founding: ['slow-disk'],
+  restoring: ['mass-restart'],
 };
 
 /** Worlds with faults have the most checks, so they get more turns. `fleet` runs only when it is named. */
