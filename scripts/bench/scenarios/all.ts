@@ -1,4 +1,5 @@
 import type { Scenario } from '../scenario.ts';
+import { agentRestartScenario } from './agent-restart.ts';
 import { fleetScenario } from './fleet.ts';
 import { gatewayScenario } from './gateway.ts';
 import { growthScenario } from './growth.ts';
@@ -35,6 +36,7 @@ export const allScenarios: readonly Scenario[] = [
   // This fleet keeps about half of a machine with two cores busy.
   fleetScenario(15_000, 'small-fleet'),
   managedFleetsScenario(),
+  agentRestartScenario(),
   laterRestartScenario(),
   overloadScenario(),
   growthScenario,

@@ -1,3 +1,4 @@
+import { calmMethod, untilCalm } from '../calm.ts';
 import { inTurns, labelOf, ratiosOf, rowOf, withFurtherRatios } from '../compare.ts';
 import { startFleets } from '../fleets.ts';
 import { firstAnswer } from '../load/first-answer.ts';
@@ -14,7 +15,7 @@ import { getGrpc, rangeEtcd } from '../workloads.ts';
 const timeoutMs = 120_000;
 const watches = 300;
 /** The service that is asked for has a hundred instances, whose status and times may change. */
-const tolerance = { less: 4_096, more: 4_096 };
+const usualTolerance = { less: 4_096, more: 4_096 };
 
 type Restart = Readonly<Record<'firstAnswerMs' | 'allAnswerMs' | 'cpuSeconds', number>>;
 
@@ -34,7 +35,10 @@ export const restartScenario = (count = 100_000, work?: Work): Scenario => ({
       if (round === 0) await seed(stage, system, count);
       await renewAll(stage, system, count);
       await work?.run(stage, system);
-      return restartAndResume(stage, system, count);
+      const measured = await restartAndResume(stage, system, count);
+      // A rest after an earlier round would hide what that round leaves to the next start.
+      const isLast = round === stage.settings.rounds - 1 && system.name === 'manifest';
+      return { ...measured, calm: isLast ? await recover(stage, system, count, measured.respondedMs) : null };
     });
     const restarts = all.map(({ system, rounds }) => ({
       system,
@@ -51,9 +55,13 @@ export const restartScenario = (count = 100_000, work?: Work): Scenario => ({
         const resumed = rounds.map((round) => round.resumed);
         return rowOf(`${watches} watches resume`, system, 'watch', resumed, ['broken', 'compacted']);
       }),
+      ...all.flatMap(({ system, rounds }) => {
+        const calm = rounds.at(-1)?.calm;
+        return calm ? [rowOf('until calm, last round', system, 'heartbeat', [calm])] : [];
+      }),
     ];
     return {
-      method: `${digits(count)} instances register and send one heartbeat.${work ? ` ${work.method}` : ''} Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has learnt that each instance of its service has become unknown. It asks for groups, as the caches of the clients do. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. It omits the history that a member stores after the last watch is done.`,
+      method: `${digits(count)} instances register and send one heartbeat.${work ? ` ${work.method}` : ''} Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has learnt that each instance of its service has become unknown. It asks for groups, as the caches of the clients do. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. In the last round, each instance then sends a heartbeat, and the members finish the work that they have postponed. ${calmMethod}`,
       columns: withFurtherRatios(rows, [
         { key: 'firstAnswerMs', title: 'first response', unit: 'ms' },
         { key: 'ratio', title: 'ratio' },
@@ -81,11 +89,21 @@ async function restartAndResume(stage: Stage, system: System, count: number) {
   stage.say(
     `  ${labelOf(system)}: ${digits(restarted.cpuSeconds)} s CPU to restart, ${digits(cpuSeconds)} s to resume`,
   );
-  return { restarted, resumed: { watchesMs: performance.now() - beganMs, cpuSeconds, cpuSinceStart, ...problems } };
+  const resumed = { watchesMs: performance.now() - beganMs, cpuSeconds, cpuSinceStart, ...problems };
+  return { restarted, resumed, respondedMs: beganMs };
+}
+
+/** Makes all instances `up` again, and waits until the cluster is calm. */
+async function recover(stage: Stage, system: System, count: number, respondedMs: number) {
+  const before = cpuSecondsOf(system.pids());
+  await renewAll(stage, system, count);
+  await untilCalm(system, respondedMs, stage.signal);
+  const cpuSinceStart = cpuSecondsOf(system.pids());
+  return { cpuSeconds: cpuSinceStart - before, cpuSinceStart };
 }
 
 /** Kills all members, starts them, and waits until each responds to a linearizable read. */
-export async function restart(system: System): Promise<Restart> {
+export async function restart(system: System, tolerance = usualTolerance): Promise<Restart> {
   const unprobed = system.name === 'manifest' ? getGrpc('linearizable') : rangeEtcd(false);
   const request = await probed(system.grpcTargets[0] ?? '', unprobed, tolerance);
   const members = system.grpcTargets.map((_, i) => i);

@@ -1,0 +1,28 @@
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { databaseFolder, snapshotFolder } from '../../src/storage/folders.ts';
+import type { System } from './systems/system.ts';
+
+/** A member waits up to this long between the last change and its snapshot. */
+const quietMs = 6_000;
+
+/** Release 0.6.0 postpones a snapshot for up to this long after a start. */
+const leastMs = 15_000;
+
+export const calmMethod = `A cluster of Manifest is calm when no member has written its history or a snapshot for ${quietMs / 1_000} s, and at least ${leastMs / 1_000} s have passed since all members responded.`;
+
+/**
+ * Waits until the members have done the work that they have postponed after a restart.
+ * @param respondedMs when all members responded, by `performance.now`
+ */
+export async function untilCalm(system: System, respondedMs: number, signal: AbortSignal): Promise<void> {
+  const folders = system.grpcTargets.flatMap((_, i) =>
+    [databaseFolder, snapshotFolder].map((name) => join(system.dataDirectory(i), name)),
+  );
+  const writtenMs = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+  const lastWriteMs = () =>
+    Math.max(...folders.flatMap((folder) => readdirSync(folder).map((name) => writtenMs(join(folder, name)))));
+  while (performance.now() < respondedMs + leastMs || Date.now() < lastWriteMs() + quietMs)
+    await sleep(250, undefined, { signal });
+}
