@@ -74,20 +74,20 @@ export class ConsulAgent {
   /** Makes an instance of a host agent as the agent describes it, and writes only what differs. */
   async host(hosted: HostedInstance): Promise<HostedResult> {
     const wanted = toHostedRegistration(hosted);
-    const { name, id } = wanted.body;
-    const { agent, id: serviceId } = wanted.own.compat.consul;
-    const refusal = this.#caller.refusalToChange(wanted.body) ?? this.#refusalAtBoundary(wanted.body, 'after');
-    if (refusal) throw refusal;
-    // A repeated request must compare again, and not get the results of the first request's writes.
-    const options = { ...this.#optionsFor(name), idempotencyKey: undefined };
+    const { agent, id: serviceId, name: consulName } = wanted.own.compat.consul;
+    // A caller without the right learns nothing about the instances and nodes.
+    this.#allowedName(wanted.body, consulName, undefined);
     const findHolder = () => findNode(this.#compat, hosted.node.name, this.#options);
     const finding = this.#find('service', serviceId, this.#options, agent);
     const [before, holder] = await Promise.all([finding, hosted.service ? findHolder() : finding]);
     refuseTakenName(hosted, holder, this.#services.registry);
+    const [name, id] = [this.#allowedName(wanted.body, consulName, before), wanted.body.id];
+    // A repeated request must compare again, and not get the results of the first request's writes.
+    const options = { ...this.#optionsFor(name), idempotencyKey: undefined };
     let instance = before;
     if (!before || !isRegisteredAs(before, wanted)) {
       const isRenamed = before !== undefined && before.registration.name !== name;
-      const body = before && !isRenamed ? { ...wanted.body, ...leaseToReplace(hosted, before) } : wanted.body;
+      const body = { ...wanted.body, name, ...(before && !isRenamed && leaseToReplace(hosted, before)) };
       try {
         await this.#compat.registerHosted({ ...wanted, body }, options);
       } catch (error) {
@@ -241,9 +241,8 @@ export class ConsulAgent {
       refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
       if (!service) return;
-      const { body, compat } = toRegistration(service);
-      const refusal = this.#caller.refusalToChange(body) ?? this.#refusalAtBoundary(body, 'after');
-      if (refusal) throw refusal;
+      const { body: mapped, compat } = toRegistration(service);
+      const body = { ...mapped, name: this.#allowedName(mapped, service.name, before) };
       await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
       try {
@@ -260,6 +259,25 @@ export class ConsulAgent {
         if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
       }
     }
+  }
+
+  /**
+   * Returns the native name under which a service is registered. A listed instance keeps its name, and a token for only the
+   * name in `body` keeps working.
+   * @throws RegistryError if the caller must not write the service
+   */
+  #allowedName(
+    body: InstanceKey & Pick<Registration, 'metadata'>,
+    consulName: string,
+    before: Instance | undefined,
+  ): string {
+    const refusalOf = (name: string) =>
+      this.#caller.refusalToChange({ ...body, name }) ?? this.#refusalAtBoundary({ ...body, name }, 'after');
+    const isSame = before?.registration.compat?.consul.name.toLowerCase() === consulName.toLowerCase();
+    const name = isSame ? before.registration.name : this.#compat.listedNameOf(consulName);
+    const refusal = refusalOf(name);
+    if (refusal && (isSame || refusalOf(body.name))) throw refusal;
+    return refusal ? body.name : name;
   }
 
   /** Refuses a check id that another instance of the agent has. Otherwise the updates of that check would reach the wrong instance. */
