@@ -8,6 +8,7 @@ import { endpointOf } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { optionalClientFields } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
+import { addedKeys } from './lookups.ts';
 import type { FileEntry } from './services-file.ts';
 
 /** `permanent` and `checks` have rules of their own, and no permanent instance has `confirms_handover`. */
@@ -16,7 +17,10 @@ const comparedByValue = optionalClientFields.filter(
 );
 
 /** The fields in which a record differs from an entry, as far as a read shows it. */
-export function changedFields({ body, complete }: FileEntry, record: InstanceRecord): readonly string[] {
+export function changedFields(
+  { body, complete }: Pick<FileEntry, 'body' | 'complete'>,
+  record: InstanceRecord,
+): readonly string[] {
   const [checks, listed] = [complete.checks ?? [], record.checks ?? []];
   const probed = positionOfMcp(checks) < 0 ? {} : Object.fromEntries(foundKeys.map((key) => [key, undefined]));
   const added = owningNodeKey in complete.metadata ? probed : { ...probed, [owningNodeKey]: undefined };
@@ -26,7 +30,7 @@ export function changedFields({ body, complete }: FileEntry, record: InstanceRec
     // The registry counts another order of the metadata's keys as a change, so the keys are not sorted here.
     metadata: JSON.stringify({ ...complete.metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
-    permanent: record.permanent === true,
+    permanent: record.permanent === complete.permanent,
     ...Object.fromEntries(
       comparedByValue.map((name) => [name, sortedJson([complete[name]]) === sortedJson([record[name]])]),
     ),
@@ -63,9 +67,7 @@ export function differencesBetween(field: string, from: unknown, to: unknown): r
 /** An unchanged entry keeps the metadata that its MCP check or the token of a node has added. Without that metadata, the registry would see a change. */
 export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined): FileEntry['body'] {
   const keepsFindings =
-    record &&
-    [...foundKeys, owningNodeKey].some((key) => key in record.metadata) &&
-    changedFields(entry, record).length === 0;
+    record && addedKeys.some((key) => key in record.metadata) && changedFields(entry, record).length === 0;
   return keepsFindings ? { ...entry.body, metadata: record.metadata } : entry.body;
 }
 

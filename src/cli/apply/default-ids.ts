@@ -1,63 +1,87 @@
-/** A default id depends only on the position of an entry in its file, so it can meet an instance that the file does not mean. */
+/**
+ * A default id depends only on the position of an entry in its file, so it can meet an instance that the file does not mean.
+ * An entry without an id therefore replaces an instance only if it continues that instance: it keeps either the address, or
+ * every lookup that finds the instance. It always keeps the environment.
+ */
 
-import { environmentOfWord } from '../../model/environment-names.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { FileEntry } from './services-file.ts';
+import type { InstanceRecord, Registration } from '../../model/records.ts';
+import { environmentsOf, type Findable, furtherEnvironmentsOf, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
-type Placed = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+type Wanted = Findable & Pick<Registration, 'name' | 'id'>;
 
-/** A further environment is one of the three with a tag, such as `qa`. */
-const furtherEnvironmentOf = ({ metadata: { environment, tags } }: Placed): string | undefined =>
-  environment && tags?.find((tag) => tag !== environment && environmentOfWord(tag) === environment);
-
-function placeOf(placed: Placed): string {
-  const { environment = 'no environment' } = placed.metadata;
-  const further = furtherEnvironmentOf(placed);
-  return further ? `${environment} (${further})` : environment;
-}
-
-const hasAddressesOf = (one: Placed, other: Placed): boolean =>
+const hasAddressesOf = (one: Findable, other: Findable): boolean =>
   Object.values(other.interfaces).every((address) => Object.values(one.interfaces).includes(address));
 
+/** An edit can give an instance its first environment. */
+const isEditOf = (entry: Findable, before: Findable): boolean =>
+  sharesAddress(entry, before) && environmentsOf(before).every((each) => environmentsOf(entry).includes(each));
+
 /**
- * Why an entry must not get its default id, or `undefined` if it may.
- * @param before the instance that has this id
+ * Why an entry without an id must not replace the instance that has its default id, or `undefined` if it may.
+ * @param siblings all entries of the service, one of which can take over the instance's address
+ */
+export function replacementRefusal(entry: Wanted, before: Findable, siblings: readonly Findable[]): string | undefined {
+  if (isEditOf(entry, before)) return undefined;
+  const { id } = entry;
+  if (placeOf(before) !== placeOf(entry)) {
+    const ownId = `${id}-${furtherEnvironmentsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
+    return (
+      `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(entry)}. ` +
+      `Add "id: ${ownId}" for a separate instance, or "id: ${id}" to move this one.`
+    );
+  }
+  const kept = new Set(lookupsOf(entry));
+  const lost = lookupsOf(before).find((lookup) => !kept.has(lookup));
+  if (lost === undefined || siblings.some((other) => isEditOf(other, before))) return undefined;
+  return (
+    `The entry has no id, and would replace an instance with another address, which lookups find by ${lost}. ` +
+    `Add a new id for a separate instance, or "id: ${id}" to replace this one.`
+  );
+}
+
+/**
+ * Why an entry without an id must not take the address of another numbered instance, or `undefined` if it may.
+ * @param before the instance that has the entry's default id
  * @param fixed the instances whose addresses must not go to another id
  */
-export function idRefusal(
-  { complete, hasDefaultId }: FileEntry,
+export function twinRefusal(
+  entry: Wanted,
   before: InstanceRecord | undefined,
   fixed: readonly InstanceRecord[],
 ): string | undefined {
-  if (!hasDefaultId) return undefined;
-  const { name, id, metadata } = complete;
+  const { name } = entry;
   const twin = fixed.find(
     (other) =>
       other.name === name &&
       other.permanent &&
       [other.id, other.id.replace(/-\d+$/, '')].includes(name) &&
-      placeOf(other) === placeOf(complete) &&
-      hasAddressesOf(complete, other) &&
+      placeOf(other) === placeOf(entry) &&
+      hasAddressesOf(entry, other) &&
       !(before && placeOf(before) === placeOf(other) && hasAddressesOf(before, other)),
   );
-  if (twin) {
-    return `The entry has no id, and its address belongs to ${name}/${twin.id}. Add "id: ${twin.id}" to the entry. To remove an instance, use "deregister".`;
-  }
-  if (!before || placeOf(before) === placeOf(complete)) return undefined;
-  // The file gives an instance its first environment, or changes only its tags.
-  const staysInEnvironment = [undefined, metadata.environment].includes(before.metadata.environment);
-  if (staysInEnvironment && hasAddressesOf(complete, before)) return undefined;
-  const ownId = `${id}-${furtherEnvironmentOf(complete) ?? metadata.environment ?? 'shared'}`;
   return (
-    `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(complete)}. ` +
-    `Add "id: ${ownId}" for a separate instance, or "id: ${id}" to move this one.`
+    twin &&
+    `The entry has no id, and its address belongs to ${name}/${twin.id}. Add "id: ${twin.id}" to the entry. To remove an instance, use "deregister".`
   );
 }
 
 /** An explicit id may move an instance, but two files can also have the same id by mistake. */
-export function moveWarning({ complete }: FileEntry, before: InstanceRecord): string | undefined {
+export function moveWarning(entry: Findable, before: Findable): string | undefined {
   // An instance without an environment already serves production.
-  const [from = 'production', to] = [before.metadata.environment, complete.metadata.environment];
-  if (from === to || placeOf(before) === placeOf(complete)) return undefined;
-  return `The entry moves this instance from ${placeOf(before)} to ${placeOf(complete)}.`;
+  const [from = 'production', ...more] = environmentsOf(before);
+  const stays = [from, ...more].every((each) => environmentsOf(entry).includes(each));
+  if (stays || environmentsOf(before).join() === environmentsOf(entry).join()) return undefined;
+  return `The entry moves this instance from ${placeOf(before)} to ${placeOf(entry)}.`;
+}
+
+/**
+ * Tags are names in DNS, so an edit without an id says if it ends one.
+ * @param remaining the instances of the service after `apply`
+ */
+export function lostTagsWarning(before: Findable, remaining: readonly Findable[]): string | undefined {
+  const isFound = (tag: string) =>
+    remaining.some(({ metadata: { tags, environment } }) => tags?.includes(tag) || environment === tag);
+  const lost = before.metadata.tags?.filter((tag) => !isFound(tag)) ?? [];
+  if (lost.length === 0) return undefined;
+  return `Lookups by the ${lost.length > 1 ? 'tags' : 'tag'} ${lost.join(', ')} no longer find this instance.`;
 }

@@ -4,12 +4,15 @@ import { isObject } from '../../consul/file-definitions.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration, RegistrationBody } from '../../model/records.ts';
 import { isName } from '../../model/validation/registration-schemas.ts';
+import { parseMaintenance } from '../../model/validation/validation.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { type FileLocation, type InputFile, placesIn, type ValuePath } from './input-files.ts';
 
 export interface FileEntry {
+  /** The entry as the file has it, with the fields that no registration can set. */
+  readonly given: Fields;
   /** The registration as it is sent. */
   readonly body: RegistrationBody;
   /** The registration with the defaults that a member adds. */
@@ -54,7 +57,8 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
       const key = `${complete.name}/${complete.id}`;
       if (keys.has(key)) throw invalid(`An earlier entry is also ${key}. Give each one its own id.`);
       keys.add(key);
-      entries.push({ body: body as unknown as RegistrationBody, complete, hasDefaultId: !('id' in Object(value)) });
+      const given: Fields = Object(value);
+      entries.push({ given, body: body as unknown as RegistrationBody, complete, hasDefaultId: !('id' in given) });
     } catch (first) {
       if (!(first instanceof RegistryError)) throw first;
       mistakes.push(...[first, ...(body ? errorsAfter(first, body) : [])].map((error) => ({ label, path, error })));
@@ -73,6 +77,10 @@ function parseBody(value: unknown, nextId: (name: string) => string): Fields {
   // The registry would ignore these fields silently, because it accepts records that were read.
   const ignored = ['draining', 'weight'].find((field) => field in given && !('revision' in given));
   if (ignored) throw invalid(`${ignored} is no part of a registration. Omit it, and use "drain".`);
+  // These two fields are sent after the registration, when a mistake in them would leave the instance without its drain.
+  const { draining, weight } = given;
+  if (draining !== undefined || weight !== undefined)
+    parseMaintenance({ name: 'valid', id: 'valid', draining, weight });
   const id = isName(given.name) && !('id' in given) ? nextId(given.name) : undefined;
   return { id, version: '0.0.0', permanent: true, ...withTimesInSeconds(given) };
 }

@@ -1,3 +1,9 @@
+/**
+ * The rule of `apply`: it takes nothing from another owner, and drops nothing silently. An entry that would take a lookup from
+ * an instance that it does not name, or the lease from a program, is refused before the first write. A field that cannot
+ * take effect gets a warning.
+ */
+
 import { printable } from '../../base/text/printable.ts';
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
@@ -6,12 +12,17 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
-import { idRefusal, moveWarning } from './default-ids.ts';
-import { copyWarning, hiddenPartsRefusal, updateFor } from './read-records.ts';
+import { lostTagsWarning, moveWarning, replacementRefusal, twinRefusal } from './default-ids.ts';
+import type { Findable } from './lookups.ts';
+import { maintenanceFor, readOnlyWarnings } from './read-only-fields.ts';
+import { copyWarning, hiddenPartsRefusal, nullWarning, updateFor } from './read-records.ts';
+import { leaseRefusal, leaseWarning, withLease } from './running-programs.ts';
 import type { FileEntry } from './services-file.ts';
 
 export interface StepOutcome {
   readonly result: 'created' | 'changed' | 'unchanged' | 'rejected';
+  /** The name that the registry has chosen, which replaces that of the step. */
+  readonly name?: string;
   /** The fields that differ, as far as a read shows it. */
   readonly changed?: readonly string[];
   /** Only a dry run reports the values. */
@@ -33,38 +44,82 @@ export interface Step {
 
 /** Reads the instances that the entries would replace. */
 export async function nativeSteps(
-  entries: readonly FileEntry[],
+  given: readonly FileEntry[],
   client: ManifestClient,
   isDryRun = false,
 ): Promise<readonly Step[]> {
-  const listed = await listedInstances(client, entries);
+  const names = given.map(({ complete }) => complete.name);
+  const listed = await listedInstances(client, names);
+  const entries = given.map((entry) => withLease(entry, listed.get(keyOf(entry.complete))));
+  const remaining = remainingByName(entries, listed);
   const refusals = refusalsOf(entries, listed);
   if (refusals.length > 0) return [refusingStep(refusals)];
   return entries.map((entry) => {
-    const { name, id } = entry.complete;
-    const before = listed.get(`${name}/${id}`);
-    const warnings = [
-      isDryRun && minUpProblem(entry.complete.metadata),
-      before ? moveWarning(entry, before) : copyWarning(entry),
-    ];
+    const { name, id, metadata } = entry.complete;
+    const before = listed.get(keyOf(entry.complete));
+    const warnings = [isDryRun && minUpProblem(metadata), ...warningsOf(entry, before, remaining.get(name) ?? [])];
     return {
       name,
       id,
       hasHiddenParts: hasHiddenParts(entry),
-      warning: warnings.filter(Boolean).join(' '),
+      warning: printable(warnings.filter(Boolean).join(' ')),
       predict() {
         if (!before) return { result: 'created' };
         if (before.source !== undefined) throw ownedBySource(before, before.source);
-        return predicted(changedFields(entry, before), differencesOf(entry, before));
+        return predicted(changesOf(entry, before), differencesOf(entry, before));
       },
       write: () => written(client, entry, before),
     };
   });
 }
 
+const keyOf = ({ name, id }: Pick<InstanceRecord, 'name' | 'id'>): string => `${name}/${id}`;
+
+/** The instances of each service after all entries are applied. */
+function remainingByName(
+  entries: readonly FileEntry[],
+  listed: ReadonlyMap<string, InstanceRecord>,
+): ReadonlyMap<string, readonly Findable[]> {
+  const all = [...listed.values(), ...entries.map(({ complete }) => complete)];
+  return byName(new Map(all.map((each) => [keyOf(each), each])).values());
+}
+
+function byName<T extends Pick<InstanceRecord, 'name'>>(instances: Iterable<T>): ReadonlyMap<string, readonly T[]> {
+  const groups = new Map<string, T[]>();
+  for (const each of instances) {
+    const group = groups.get(each.name) ?? [];
+    group.push(each);
+    groups.set(each.name, group);
+  }
+  return groups;
+}
+
+function changesOf(entry: FileEntry, before: InstanceRecord): readonly string[] {
+  const update = updateFor(entry, before);
+  return changedFields(entry, before).filter((field) => !update || field in update);
+}
+
+function warningsOf(
+  entry: FileEntry,
+  before: InstanceRecord | undefined,
+  remaining: readonly Findable[],
+): readonly (string | undefined)[] {
+  if (!before) return [copyWarning(entry), leaseWarning(entry, before, true), ...readOnlyWarnings(entry, before)];
+  // The registry rejects this entry.
+  if (before.source !== undefined) return [];
+  const update = updateFor(entry, before);
+  return [
+    moveWarning(entry.complete, before) ?? (entry.hasDefaultId ? lostTagsWarning(before, remaining) : undefined),
+    leaseWarning(entry, before, changesOf(entry, before).length > 0),
+    update && nullWarning(entry, before, update),
+    ...readOnlyWarnings(entry, before),
+  ];
+}
+
 /** One line for each entry that would destroy something which the files do not mention. */
 function refusalsOf(entries: readonly FileEntry[], listed: ReadonlyMap<string, InstanceRecord>): readonly string[] {
-  const mentioned = new Set(entries.map(({ complete: { name, id } }) => `${name}/${id}`));
+  const mentioned = new Set(entries.map(({ complete }) => keyOf(complete)));
+  const siblings = byName(entries.map(({ complete }) => complete));
   // The registry rejects an entry for the instance of a source by itself.
   const own = [...listed].filter(([, { source }]) => source === undefined);
   // A drain or a weight stays with the id, so it would be lost if the address went to another id.
@@ -73,9 +128,14 @@ function refusalsOf(entries: readonly FileEntry[], listed: ReadonlyMap<string, I
   );
   const byKey = new Map(own);
   return entries.flatMap((entry) => {
-    const key = `${entry.complete.name}/${entry.complete.id}`;
+    const { complete, hasDefaultId } = entry;
+    const key = keyOf(complete);
     const before = byKey.get(key);
-    const refusal = idRefusal(entry, before, fixed) ?? (before && hiddenPartsRefusal(entry, before));
+    const refusal =
+      (before && leaseRefusal(entry, before)) ||
+      (hasDefaultId && twinRefusal(complete, before, fixed)) ||
+      (hasDefaultId && before && replacementRefusal(complete, before, siblings.get(complete.name) ?? [])) ||
+      (before && hiddenPartsRefusal(entry, before));
     return refusal ? printable(`${key}: ${refusal}`) : [];
   });
 }
@@ -89,14 +149,14 @@ function refusingStep(refusals: readonly string[]): Step {
   return { name: '', id: '', hasHiddenParts: false, predict: refuse, write: refuse };
 }
 
-/** The instances of the services that the entries name, by `NAME/ID`. */
+/** The instances of these services, by `NAME/ID`. */
 export async function listedInstances(
   client: ManifestClient,
-  entries: readonly FileEntry[],
+  names: readonly string[],
 ): Promise<ReadonlyMap<string, InstanceRecord>> {
   const listed = new Map<string, InstanceRecord>();
-  for (const name of new Set(entries.map(({ complete }) => complete.name))) {
-    for (const record of await client.getInstances(name)) listed.set(`${name}/${record.id}`, record);
+  for (const name of new Set(names)) {
+    for (const record of await client.getInstances(name)) listed.set(keyOf(record), record);
   }
   return listed;
 }
@@ -115,7 +175,7 @@ async function written(
 ): Promise<StepOutcome> {
   const update = before && updateFor(entry, before);
   if (update) {
-    const changed = changedFields(entry, before);
+    const changed = changesOf(entry, before);
     if (changed.length > 0) await client.update(update);
     return predicted(changed, []);
   }
@@ -123,6 +183,8 @@ async function written(
   // An unchanged entry prints no warnings, because a job that applies the same files again would repeat them for ever.
   if (!registered.created && registered.lease_id === before?.lease_id) return { result: 'unchanged' };
   warnOnce(registered);
-  if (registered.created) return { result: 'created' };
-  return { result: 'changed', changed: before ? changedFields(entry, before) : [] };
+  if (!registered.created) return { result: 'changed', changed: before ? changedFields(entry, before) : [] };
+  const maintenance = maintenanceFor(entry);
+  if (maintenance) await client.setMaintenance(maintenance);
+  return { result: 'created' };
 }

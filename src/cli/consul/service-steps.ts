@@ -1,13 +1,17 @@
 import { z } from 'zod';
+import { printable } from '../../base/text/printable.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import { type ConsulDefinition, parseService } from '../../consul/definitions.ts';
 import { metaProblems, toRegistration } from '../../consul/mapping.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import { nativeName, nativeNamesOf } from '../../model/consul/native-names.ts';
+import { environmentSpelled } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
 import { changedFields, differencesBetween, type FileDifference, hasHiddenParts } from '../apply/changed-fields.ts';
-import { idRefusal } from '../apply/default-ids.ts';
+import { lostTagsWarning, moveWarning, replacementRefusal } from '../apply/default-ids.ts';
+import type { Findable } from '../apply/lookups.ts';
+import { leaseWarning } from '../apply/running-programs.ts';
 import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
 import { validRegistration } from '../options/valid-registration.ts';
@@ -21,6 +25,11 @@ import type { FileService } from './service-files.ts';
  */
 
 const agentServices = z.record(z.string(), z.record(z.string(), z.unknown()));
+const shownService = z.object({
+  Service: z.string(),
+  Tags: z.array(z.string()).nullish(),
+  Meta: z.record(z.string(), z.string()).nullish(),
+});
 const agentChecks = z.record(z.string(), z.object({ Name: z.string(), Notes: z.string() }));
 
 /** What Consul's API shows of the instances that this machine has registered. */
@@ -50,30 +59,66 @@ export async function consulSteps(
   const { Agent, Address } = (await read('self', agentSelf)).Manifest;
   const shown = { services: await read('services', agentServices), checks: await read('checks', agentChecks) };
   const all = services.map((service) => validated(service, Agent, Address));
-  const entries = all.flatMap((each) => ('entry' in each ? each.entry : []));
-  const listed = await listedInstances(client, entries);
+  const names = all.flatMap((each) => ('entry' in each ? nativeNamesOf(each.definition.name) : []));
+  const listed = await listedInstances(client, names);
   return all.map((service) => {
     if (!('entry' in service)) return service;
-    const { name, id } = service.entry.complete;
-    const before = listed.get(`${name}/${id}`);
-    const hasDefaultId = !Object.keys(service.body).some((key) => key.toLowerCase() === 'id');
-    const complete = { ...service.entry.complete, id: service.id };
-    const refusal = idRefusal({ ...service.entry, complete, hasDefaultId }, before, []);
+    const { id } = service.entry.complete;
+    const ownNames = nativeNamesOf(service.definition.name);
+    const findIn = (instances: typeof listed) => ownNames.map((name) => instances.get(`${name}/${id}`)).find(Boolean);
+    const before = findIn(listed);
+    const { name } = before ?? service.entry.complete;
+    const { refusal, warnings } = judged(service, before, shown);
     if (refusal) return failingStep(service, refusal);
     const differences = differencesOf(service.definition, shown);
     const changed = changedIn(service, differences, before, shown);
     const isNew = !Object.hasOwn(shown.services, service.id);
     const write = async (): Promise<StepOutcome> => {
       await register(service, api);
-      if (isNew) return { result: 'created' };
+      if (isNew && ownNames.length === 1) return { result: 'created' };
+      const after = findIn(await listedInstances(client, ownNames));
+      // The member chooses whether a new service gets a distinct name.
+      if (isNew) return { result: 'created', name: after?.name ?? name };
       // An instance keeps its lease only if its registration is unchanged.
-      const after = (await client.getInstances(name)).find((record) => record.id === id);
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
     const predict = (): StepOutcome => (isNew ? { result: 'created' } : predicted(changed, differences));
-    const warning = metaProblems(service.definition.meta).join(' ') || null;
+    const warning = printable([...metaProblems(service.definition.meta), ...warnings].filter(Boolean).join(' '));
     return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
+}
+
+/** Applies the rule of `apply` to the service that has the same id on this machine. */
+function judged(
+  { body, id, definition, entry }: ValidService,
+  before: InstanceRecord | undefined,
+  { services }: Shown,
+): { readonly refusal?: string | undefined; readonly warnings: readonly (string | undefined)[] } {
+  const listed = shownService.safeParse(services[id]).data;
+  if (!listed) return { warnings: [] };
+  const hasDefaultId = !Object.entries(body).some(([key, value]) => key.toLowerCase() === 'id' && value);
+  if (hasDefaultId && listed.Service.toLowerCase() !== definition.name.toLowerCase()) {
+    const refusal = `The service has no id, and its name is the id of an instance of ${listed.Service}. Add a new id for a separate instance, or "id: ${id}" to replace that one.`;
+    return { refusal, warnings: [] };
+  }
+  if (!before) return { warnings: [] };
+  const from = withConsulFields(before, listed.Tags ?? [], listed.Meta ?? {});
+  const to = { ...withConsulFields(entry.complete, definition.tags, definition.meta), id };
+  return {
+    refusal: hasDefaultId ? replacementRefusal(to, from, []) : undefined,
+    warnings: [
+      moveWarning(to, from) ?? (hasDefaultId ? lostTagsWarning(from, [to]) : undefined),
+      leaseWarning(entry, before, true),
+    ],
+  };
+}
+
+/** Lookups in Consul's API also find the tags and the `Meta` that native metadata cannot hold, and an environment such as `qa`. */
+function withConsulFields<T extends Findable>(instance: T, tags: readonly string[], meta: ConsulDefinition['meta']): T {
+  const { tags: _tags, dependencies: _dependencies, environment = '', ...others } = meta;
+  const further = environment.trim() === '' || environmentSpelled(environment.trim()) ? [] : [environment.trim()];
+  const labels = [...tags, ...further].map((tag) => tag.toLowerCase());
+  return { ...instance, metadata: { ...others, ...instance.metadata, tags: labels } };
 }
 
 /** Validates the service as a member would. @returns a step that fails, if the service is not valid */
@@ -82,7 +127,7 @@ function validated(service: FileService, agent: string, address: string): ValidS
     if (service.refusal) throw new RegistryError('validation_error', service.refusal);
     const definition = parseService(service.body, agent, address);
     const { body } = toRegistration(definition);
-    return { ...service, definition, entry: { body, complete: validRegistration(body) } };
+    return { ...service, definition, entry: { given: {}, body, complete: validRegistration(body) } };
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error;
     return failingStep(service, error.message);

@@ -17,6 +17,8 @@ interface ApplyFlags extends ConnectionFlags {
   readonly dryRun?: boolean;
 }
 
+type NamedOutcome = StepOutcome & Pick<Step, 'name' | 'id'>;
+
 /** These errors concern one entry only, so the command continues with the next. */
 const rejections: ReadonlySet<string> = new Set([
   'validation_error',
@@ -97,7 +99,7 @@ async function atFirstMember<T>(
 }
 
 async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo): Promise<void> {
-  const outcomes: (StepOutcome & Pick<Step, 'name' | 'id'>)[] = [];
+  const outcomes: NamedOutcome[] = [];
   const errors: CommandError[] = [];
   let isUncertain = false;
   try {
@@ -115,11 +117,10 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
         io.writeError(`error: ${key}: ${printable(failure.message)}\n`);
         outcome = { result: 'rejected', error: failure.message };
       }
-      outcomes.push({ name, id, ...outcome });
+      const named = { name, id, ...outcome };
+      outcomes.push(named);
       isUncertain ||= flags.dryRun === true && outcome.result === 'unchanged' && step.hasHiddenParts;
-      const fields = outcome.changed?.length ? `: ${outcome.changed.join(', ')}` : '';
-      const line = `${outcome.result} ${key}${fields}${flags.dryRun ? ' (dry run)' : ''}\n`;
-      if (flags.output === 'table') io.write([line, ...(outcome.differences ?? []).map(lineOf)].join(''));
+      if (flags.output === 'table') io.write(linesOf(named, flags));
     }
   } finally {
     // A script must learn what was written, even if the registry fails halfway.
@@ -134,6 +135,12 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
     first.exitCode,
     first.hint,
   );
+}
+
+function linesOf({ name, id, result, changed = [], differences = [] }: NamedOutcome, { dryRun }: ApplyFlags): string {
+  const fields = changed.length > 0 ? `: ${changed.join(', ')}` : '';
+  const line = `${result} ${printable(`${name}/${id}`)}${fields}${dryRun ? ' (dry run)' : ''}\n`;
+  return [line, ...differences.map(lineOf)].join('');
 }
 
 function lineOf({ field, from, to }: FileDifference): string {

@@ -260,3 +260,23 @@ it('moves a service to another environment only if the file has its id', async (
   expect(await read('service/db')).toMatchObject({ Meta: { environment: 'production' } });
   expect((await apply({ service: { ...inEnvironment('staging'), id: 'db' } })).code).toBe(0);
 });
+
+it.each([
+  [{ name: 'db', tags: ['Primary_EU'] }, 'the tag primary_eu'],
+  [{ name: 'db', meta: { environment: 'qa' } }, 'from staging (qa) to'],
+  [{ name: 'postgres', id: 'db' }, 'the id of an instance of postgres'],
+])('does not let a service without an id replace %j', async (first, message) => {
+  await apply({ service: { ...first, port: 1 } });
+  const { code, err } = await apply({ service: { name: 'db', port: 2 } });
+  expect([code, err]).toEqual([2, expect.stringContaining(message)]);
+  expect(await read('service/db')).toMatchObject({ Port: 1 });
+});
+
+it('prints the name that a service without Latin letters has got', async () => {
+  const result = async () => JSON.parse((await run(['apply', '-', '--json', '--url', registry.url], { input })).out);
+  const input = JSON.stringify({ service: { name: '订单', id: 'orders', port: 1 } });
+  const created = await result();
+  const [{ name }] = (await call(registry.url, 'GET', '/v1/services')).body;
+  expect([created, await result()]).toMatchObject([[{ name, result: 'created' }], [{ name, result: 'unchanged' }]]);
+  await call(registry.url, 'PUT', '/v1/agent/service/deregister/orders');
+});

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
+import { readOnlyRecordFields } from '../../../../src/model/stored/fields.ts';
 import { ProbeProcess } from '../../../../src/probes/probe-process.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
@@ -67,7 +68,7 @@ it('registers permanent instances, changes nothing when it is repeated, and remo
 });
 
 it('writes nothing in a dry run', async () => {
-  await client.register({ ...json('db'), id: 'db', version: '0.0.0' });
+  await apply(service('db'));
   const { out } = await apply(
     `${service('db', 'ttl: { remove_after: 90 }')}\n---\n${service('new')}`,
     '--dry-run',
@@ -75,10 +76,10 @@ it('writes nothing in a dry run', async () => {
     'json',
   );
   expect(JSON.parse(out)).toEqual([
-    { name: 'db', id: 'db', result: 'changed', changed: ['ttl', 'permanent'] },
+    { name: 'db', id: 'db', result: 'changed', changed: ['ttl'] },
     { name: 'new', id: 'new', result: 'created' },
   ]);
-  expect((await client.list()).map(({ id, permanent }) => [id, permanent])).toEqual([['db', undefined]]);
+  expect(await client.list()).toMatchObject([{ id: 'db', ttl: { remove_after: 60 } }]);
 });
 
 it('shows the values that a dry run would change', async () => {
@@ -169,6 +170,8 @@ const at = (port: number, environment?: string, id?: string) => ({
   metadata: { environment },
 });
 const inStaging = (port: number, tag: string) => ({ ...at(port), metadata: { environment: 'staging', tags: [tag] } });
+const described = (port: number, metadata: object) => ({ ...at(port), metadata });
+const tagged = (port: number, ...tags: string[]) => described(port, { tags });
 const applyAll = (entries: readonly object[], ...args: readonly string[]) => apply(JSON.stringify(entries), ...args);
 
 it.each([
@@ -177,6 +180,10 @@ it.each([
   ['an entry without an environment', [at(1, 'production')], [at(2)], /production to no environment/],
   ['an instance without an environment', [at(1)], [at(2, 'staging')], /no environment to staging/],
   ['another part of staging', [inStaging(1, 'qa')], [inStaging(2, 'uat')], /staging \(qa\) to staging \(uat\)/],
+  ['environments as tags', [tagged(1, 'production')], [tagged(2, 'staging')], /production to staging.*db-staging/],
+  ['environments as tags at one address', [tagged(1, 'prod')], [tagged(1, 'staging')], /production to staging/],
+  ['another tag', [tagged(1, 'primary')], [tagged(2, 'replica')], /find by the tag primary.*"id: db"/],
+  ['another owner', [described(1, { owner: 'a' })], [described(2, { owner: 'b' })], /metadata.owner=a/],
   ['the first of two entries is removed', [at(1), at(2)], [at(2)], /belongs to db\/db-2. Add "id: db-2"/],
   ['the first of three entries is removed', [at(1), at(2), at(3)], [at(2), at(3)], /Add "id: db-3"/],
   ['the first instance is deregistered', [at(2, undefined, 'db-2')], [at(2)], /Add "id: db-2"/],
@@ -200,6 +207,77 @@ it('changes an address, sets a first environment, and moves an instance whose id
   }
   const moved = await applyAll([at(3, 'production', 'db')]);
   expect(moved).toMatchObject({ code: 0, err: expect.stringContaining('from staging (qa) to production') });
+});
+
+it('edits an entry without an id that keeps its address or its lookups, and says which tags end', async () => {
+  await applyAll([tagged(1, 'production', 'a')]);
+  const edits = [
+    [tagged(2, 'production', 'a', 'b')],
+    [{ ...tagged(2, 'production', 'a', 'b'), version: '2.0.0' }],
+    [tagged(3, 'production', 'new'), tagged(2, 'production', 'a', 'b')],
+    [described(3, { environment: 'production', tags: ['new'] }), tagged(2, 'production', 'a', 'b')],
+  ];
+  for (const entries of edits) expect(await applyAll(entries)).toMatchObject({ code: 0, err: '' });
+  const untagged = await applyAll([at(3, 'production')]);
+  expect(untagged).toMatchObject({ code: 0, err: expect.stringContaining('Lookups by the tag new no longer find') });
+});
+
+it('updates the record of a running program, and refuses every entry that would end its lease', async () => {
+  const { lease_id } = await client.register({ ...json('db'), id: 'db', version: '1.0.0', metadata: { z: 1 } });
+  const [record] = await client.list();
+  expect(await applyAll([{ ...record }])).toEqual({ code: 0, out: 'unchanged db/db\n', err: '' });
+  const edited = { ...record, metadata: { owner: 'a', z: 1, empty: null } };
+  expect(await applyAll([edited])).toEqual({
+    code: 0,
+    out: 'changed db/db: metadata\n',
+    err: expect.stringMatching(/undoes the change when it registers again.*metadata.empty is not stored/),
+  });
+  expect((await applyAll([edited])).out).toBe('unchanged db/db\n');
+  const ending = [
+    json('db'),
+    { ...json('db'), id: 'db' },
+    { ...edited, permanent: true },
+    { ...edited, candidate: true },
+  ];
+  for (const entry of ending) {
+    expect(await applyAll([entry])).toEqual({ code: 2, out: '', err: expect.stringContaining('would end its lease') });
+  }
+  expect(await client.list()).toMatchObject([{ lease_id, metadata: { owner: 'a' } }]);
+  await registry.advance(61_000);
+  expect(await ids()).toEqual([]);
+  expect((await applyAll([edited])).err).toContain('the new instance is permanent');
+});
+
+it('gives a copy the drain and the weight of its record, and leaves those of a listed instance alone', async () => {
+  await applyAll([1, 2].map((port) => described(port, { min_up: 1 })));
+  await client.setMaintenance({ name: 'db', id: 'db', draining: true, weight: 1 });
+  const copies = (await client.list()).map((record) => ({ ...record, name: 'copy' }));
+  expect(await applyAll(copies)).toMatchObject({ code: 0, err: expect.stringContaining('new instance is drained') });
+  const settings = async () => (await client.list({ name: 'copy' })).map(({ draining, weight }) => [draining, weight]);
+  expect(await settings()).toEqual([
+    [true, 1],
+    [undefined, undefined],
+  ]);
+  expect(await applyAll(copies)).toMatchObject({ out: 'unchanged copy/db\nunchanged copy/db-2\n', err: '' });
+  await client.setMaintenance({ name: 'copy', id: 'db', draining: false, weight: 5 });
+  expect((await applyAll(copies)).err).toMatch(/is not drained, although.*keeps the weight 5/);
+  expect((await settings())[0]).toEqual([undefined, 5]);
+  expect(await applyAll([{ ...copies[0], id: 'new', weight: 0 }])).toMatchObject({ code: 2, out: '' });
+});
+
+it.each(
+  [...readOnlyRecordFields, 'heartbeat_interval', 'lease_id'].filter(
+    (field) => !/^(draining|weight|revision)$/.test(field),
+  ),
+)('warns that a file cannot set %s', async (field) => {
+  const outcome = await applyAll([{ ...json('db'), [field]: 7 }], '--dry-run');
+  expect(outcome).toMatchObject({ code: 0, err: expect.stringContaining(`${field} has no effect`) });
+});
+
+it('warns about the result of a check in a file, and about the end of a TTL check', async () => {
+  const { err } = await applyAll([{ ...json('db'), checks: [{ type: 'ttl', status: 'passing' }] }]);
+  expect(err).toContain('checks.0.status has no effect');
+  expect((await applyAll([json('db')])).err).toContain('no longer fails when its heartbeats stop');
 });
 
 it('swaps two entries without ids, unless a drain would go to the other address', async () => {

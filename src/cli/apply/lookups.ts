@@ -1,0 +1,61 @@
+/** Describes an instance by the lookups that find it, so that `apply` can tell an edit from the loss of another instance. */
+
+import { owningNodeKey } from '../../model/access/node-limits.ts';
+import { foundKeys } from '../../model/checks/mcp-findings.ts';
+import { endpointOf } from '../../model/endpoints.ts';
+import { environmentOfWord, longName } from '../../model/environment-names.ts';
+import type { Registration } from '../../model/records.ts';
+import { namesEnvironment } from '../../model/selector/selector.ts';
+
+/** The fields of an entry or a record by which lookups select. */
+export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate'>;
+
+/** The registry adds these keys, so no file has to repeat them. */
+export const addedKeys: readonly string[] = [...foundKeys, owningNodeKey];
+
+/** Returns a description of each single condition that the instance meets, such as `the tag eu`. */
+export function lookupsOf({ version, interfaces, metadata, candidate }: Findable): readonly string[] {
+  const { tags = [], environment, dependencies = [], ...others } = metadata;
+  return [
+    ...(environment ? [`the environment ${environment}`] : []),
+    ...tags.map((tag) => `the tag ${tag}`),
+    // This is the default of an entry without a version.
+    ...(version === '0.0.0' ? [] : [`the version ${version}`]),
+    ...Object.keys(interfaces).map((type) => `the interface ${type}`),
+    ...dependencies.map((name) => `the dependency ${name}`),
+    // A filter compares the text of a value, and never looks into a list or an object.
+    ...Object.entries(others)
+      .filter(([key, value]) => !addedKeys.includes(key) && Object(value) !== value)
+      .map(([key, value]) => `metadata.${key}=${value}`),
+    ...(candidate ? ['a leader'] : []),
+  ];
+}
+
+/** Returns the environments whose lookups find the instance. Without an environment of its own, its tags count. */
+export function environmentsOf({ metadata: { environment, tags = [] } }: Findable): readonly string[] {
+  return environment ? [environment] : [...new Set(tags.filter(namesEnvironment).map(longName))].sort();
+}
+
+/** Returns the tags that name a part of the instance's environment, such as `qa`. */
+export function furtherEnvironmentsOf({ metadata: { environment, tags = [] } }: Findable): readonly string[] {
+  const isFurther = (tag: string) => {
+    const meant = environmentOfWord(tag);
+    return meant !== undefined && meant === (environment ?? meant) && !namesEnvironment(tag);
+  };
+  return [...new Set(tags.filter(isFurther))].sort();
+}
+
+/** Names the environment of an instance in a message, such as `staging (qa)`. */
+export function placeOf(instance: Findable): string {
+  const further = furtherEnvironmentsOf(instance).join(', ');
+  return `${environmentsOf(instance).join(' and ') || 'no environment'}${further && ` (${further})`}`;
+}
+
+/** Whether both lead to the same server. A command such as `psql` decides only for an instance without a network address. */
+export function sharesAddress(one: Findable, other: Findable): boolean {
+  const plain = (address: string) => address.replace(/^[\w+.-]+:\/\/|\/$/g, '');
+  const all = Object.values(other.interfaces);
+  const inNetwork = all.filter((address) => endpointOf(address));
+  const own = Object.values(one.interfaces).map(plain);
+  return (inNetwork.length > 0 ? inNetwork : all).some((address) => own.includes(plain(address)));
+}
