@@ -4,6 +4,22 @@ import type { Mutation } from '../mutation.ts';
 export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
+    title: 'A JWT gets the rights of rules whose keys have not signed it',
+    file: 'src/server/security/keys-of-rules.ts',
+    search: 'sets.has(set)',
+    replacement: 'Boolean(set)',
+    caughtBy: [{ test: 'test/server/security/jwt/key-sources.test.ts', named: 'exactly the rules that list its key' }],
+  },
+  {
+    problem: null,
+    title: 'A cached response of Consul keeps a block of the buffer pool',
+    file: 'src/api/consul/views.ts',
+    search: 'body: inOwnMemory(body)',
+    replacement: 'body',
+    caughtBy: [{ test: 'test/api/accepted-requests.test.ts', named: 'no accepted request spoils' }],
+  },
+  {
+    problem: null,
     title: 'The pace forgets heartbeats that did not fit into a command',
     file: 'src/member/log/heartbeat-pace.ts',
     search: 'if (!hasTakenAll) return;',
