@@ -247,6 +247,8 @@ const generators: Generators = {
       atMs: random.integer(100_000),
       sinceMs: random.integer(100_000),
       reportedMs: random.integer(100_000),
+      unsent: random.integer(100_000),
+      shortage: random.text(),
     })),
     refusedHeartbeats: random.list(() => ({
       address: random.text(),
