@@ -116,9 +116,11 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     const searchedMs = (earlier.isComplete ? undefined : earlier.reachedMs) ?? reader.start.startMs;
     const known = { service, events, untilMs: later.isComplete ? nowMs : Math.max(askedMs, later.reachedMs ?? 0) };
     listed ??= await reader.run(collecting([unread]));
+    const isAllRead = later.isComplete && inquiry.untilMs === undefined;
+    const readRevision = isAllRead ? reader.lastRevision : await revisionBefore(reader, later.reachedMs, revision);
     const past: ServicePast = {
       ...known,
-      ...(await reader.run(reconstructing(events, listed, revision))),
+      ...(await reader.run(reconstructing(events, listed, readRevision))),
       boots: inquiry.isForDependent ? [] : await readBoots(reader, events, known.untilMs),
       expectations: expectations.filter(({ at }) => searchedMs <= Date.parse(at) && Date.parse(at) <= known.untilMs),
     };
@@ -135,6 +137,13 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     if (later.canContinue && needsLater(later.reachedMs)) continue;
     return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
   }
+}
+
+/** Returns the last revision before a time, but at least `least`. */
+async function revisionBefore(reader: EventReader, atMs: number | undefined, least: number): Promise<number> {
+  return atMs === undefined || least >= reader.lastRevision
+    ? least
+    : Math.max(least, await reader.revisionAt(atMs - 1));
 }
 
 /** Reads the boots of nodes that can have followed a stop among the events. */
@@ -169,6 +178,7 @@ export async function findBootedNode(
 /**
  * Finds the instances that were listed before some events. An instance is known from its first event, or from the
  * catalog if it has not changed since `revision`. The events also say how many instances there were in all.
+ * @param revision the events are complete up to here, so an instance without one had only the omitted changes of a mass restart
  */
 function* reconstructing(
   events: readonly RegistryEvent[],
