@@ -6,6 +6,7 @@
 import { environmentsOf, mayChange } from '../../api/access/grants.ts';
 import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
+import { detached } from '../../base/text/own-copy.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
@@ -33,7 +34,10 @@ export class Callers {
   readonly #facilities: Facilities;
   /** Refusals have their own map, so that a program with ever new wrong tokens cannot push out the valid tokens. */
   readonly #valid = new RecentMap<string | undefined, Known>(maxRemembered);
-  readonly #refused = new RecentMap<string | undefined, Known>(maxRemembered);
+  readonly #refused = new RecentMap<string | undefined, Known>(
+    maxRemembered,
+    (token) => 1 + Math.floor((token?.length ?? 0) / 1_000),
+  );
   readonly #lookups = new Map<string | undefined, Promise<void>>();
 
   constructor(members: MemberCalls, facilities: Facilities) {
@@ -80,7 +84,9 @@ export class Callers {
     );
   }
 
-  async #identityOf(token: string | undefined): Promise<IdentityRecord | null> {
+  async #identityOf(sent: string | undefined): Promise<IdentityRecord | null> {
+    // A token that is a part of a URL would keep the whole URL in memory.
+    const token = sent && detached(sent);
     const known = () => this.#valid.get(token) ?? this.#refused.get(token);
     const before = known();
     if (!before || before.untilMs <= this.#facilities.monotonicMs()) {
