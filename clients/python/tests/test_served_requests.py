@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 import unittest
-from http.client import HTTPConnection, HTTPResponse
+from http.client import HTTPConnection, HTTPResponse, IncompleteRead
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Dict
@@ -62,6 +62,10 @@ class Wsgiref(unittest.TestCase):
         self.assertTrue(output.endswith("lifespan ended\nreturned\n" if self.kind == "uvicorn" else "returned\n"), output)
         self.output = output
 
+    def expect_error(self, response: HTTPResponse) -> None:
+        with self.assertRaises((ConnectionResetError, IncompleteRead)):
+            response.read()
+
     def test_refuses_only_the_calls_for_another_service_or_environment(self) -> None:
         self.start()
         self.assertEqual(mark_of(self.record["metadata"]), "billing/production")
@@ -75,10 +79,12 @@ class Wsgiref(unittest.TestCase):
             self.assertEqual((response.status, response.getheader(REFUSAL_HEADER)), (421, mark if repeated else None))
             response.close()
 
-    def test_ends_the_events_of_a_get_long_before_the_grace(self) -> None:
+    def test_finishes_the_events_that_are_being_sent_and_cuts_off_silent_ones_long_before_the_grace(self) -> None:
         self.start()
-        self.assertEqual(self.call("GET", "/events", EVENTS if self.kind == "wsgiref" else {}).read(4), b"data")
+        silent, answer = (self.call("GET", path, EVENTS if self.kind == "wsgiref" else {}) for path in ("/events", "/answer"))
         self.program.send_signal(signal.SIGTERM)
+        self.assertTrue(answer.read().endswith(b"done\n\n"))
+        self.expect_error(silent)
         self.expect_clean_end()
         self.assertEqual("streams were told" in self.output, self.kind == "uvicorn")
 
@@ -122,19 +128,22 @@ class HttpServer(Wsgiref):
                 time.sleep(0.02)
         self.expect_clean_end()
 
-    def test_cuts_off_the_events_of_a_post_at_the_grace_and_cleans_up(self) -> None:
+    def test_cuts_off_the_events_of_a_post_and_of_a_sending_get_at_the_grace_and_cleans_up(self) -> None:
         self.start(grace=1)
-        self.assertEqual(self.call("POST", "/events", EVENTS).read(4), b"data")
+        responses = [self.call("POST", "/events", EVENTS), self.call("GET", "/answer", EVENTS)]
         began = time.monotonic()
         self.program.send_signal(signal.SIGTERM)
+        for response in responses:
+            self.expect_error(response)
         self.expect_clean_end()
         self.assertGreater(time.monotonic() - began, 1)
 
     def test_a_request_that_outlasts_the_grace_ends_the_process(self) -> None:
         self.start(grace=1)
         self.connect().request("POST", "/hang")
-        self.call("GET", "/events", EVENTS)
+        events = self.call("GET", "/events", EVENTS)
         self.program.send_signal(signal.SIGTERM)
+        self.expect_error(events)
         output, errors = self.program.communicate(timeout=30)
         self.assertEqual((self.program.returncode, output), (1, ""))
         self.assertIn("did not stop within 1 s", errors)

@@ -1,4 +1,5 @@
 import { asReason } from '../../model/causes/reasons.ts';
+import { serverKey } from '../../model/drains/servers.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
   Deregistration,
@@ -224,6 +225,32 @@ export class KeptRegistration implements AsyncDisposable {
       // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
       this.#unconfirmed = null;
       return record;
+    });
+  }
+
+  /**
+   * Gives the instance another address for `serve`.
+   * @param moved replaces the old address in a text
+   * @internal
+   */
+  async move(moved: (text: string) => string): Promise<void> {
+    const changesOf = ({ interfaces = {}, metadata }: Body) => {
+      const server = metadata?.[serverKey];
+      return {
+        interfaces: Object.fromEntries(Object.entries(interfaces).map(([type, text]) => [type, moved(text)])),
+        metadata: typeof server === 'string' ? { [serverKey]: moved(server) } : {},
+      };
+    };
+    if (!this.#body.checks?.length) return void (await this.update(changesOf(this.#body)));
+    // An update would leave the checks at the old address.
+    await this.#inTurn(async () => {
+      if (this.#isStopped) return;
+      const body = this.#body;
+      const { interfaces, metadata } = changesOf(body);
+      const checks = body.checks?.map((check) => (check.target ? { ...check, target: moved(check.target) } : check));
+      const next = { ...body, interfaces, metadata: { ...body.metadata, ...metadata }, checks };
+      await this.#register(next, {}, { lease_id: this.leaseId });
+      this.#beginCandidacy();
     });
   }
 

@@ -16,6 +16,11 @@ interface AgentSelf {
   readonly Member?: { readonly Addr?: string };
 }
 
+const isOneAddress = (bound: string | undefined): boolean => !!bound && bound !== '0.0.0.0' && bound !== '::';
+
+/** Whether `ownHost` has to detect the host, because neither the server nor the user states it. */
+export const isDetected = (bound: string | undefined): boolean => !isOneAddress(bound) && !process.env.MANIFEST_ADDRESS;
+
 /**
  * Chooses the host at which other machines reach a server. `own_host.py` has the same rule for Python.
  * @param bound the address on which the server listens, if it is known
@@ -27,7 +32,7 @@ export async function ownHost(
   members: readonly string[],
   signal?: AbortSignal,
 ): Promise<string> {
-  if (bound && bound !== '0.0.0.0' && bound !== '::') return bound;
+  if (bound && isOneAddress(bound)) return bound;
   if (process.env.MANIFEST_ADDRESS) return checkedHost(process.env.MANIFEST_ADDRESS);
   const [only = ''] = members.length === 1 ? members : [];
   const mayBeAgent = /^http:/i.test(only) && URL.canParse(only) && isLoopback(new URL(only).hostname);

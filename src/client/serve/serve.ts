@@ -1,3 +1,6 @@
+import type { Cluster } from 'node:cluster';
+import { serverKey } from '../../model/drains/servers.ts';
+import { endpointText } from '../../model/endpoints.ts';
 import { longName } from '../../model/environment-names.ts';
 import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { Environment, RegistrationBody } from '../../model/records.ts';
@@ -7,9 +10,10 @@ import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warnFirst } from '../calls/warnings.ts';
 import type { KeepOptions } from '../registration/keep-options.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
-import { ownHost } from './own-host.ts';
+import { followAddress } from './moving.ts';
+import { isDetected, ownHost } from './own-host.ts';
 import { boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
-import { shutDown } from './shutdown.ts';
+import { leaveOpen, shutDown } from './shutdown.ts';
 import { stopAtSignal } from './signals.ts';
 import { trafficOf } from './traffic.ts';
 
@@ -29,7 +33,7 @@ export interface ServiceDefinition extends Omit<RegistrationBody, 'interfaces' |
 export interface ServeOptions extends Omit<KeepOptions, 'signal'> {
   /**
    * This is called and awaited when the instance is deregistered and the requests of `server` have ended or were cut off.
-   * It can end WebSockets and GET streams of events, which are cut off a second later.
+   * It can end WebSockets and GET streams of events, which are still open then.
    */
   readonly close?: (() => unknown) | undefined;
   /** Milliseconds that a stop may take after the deregistration; 25,000 by default. `close` always gets at least 3 s. */
@@ -38,7 +42,7 @@ export interface ServeOptions extends Omit<KeepOptions, 'signal'> {
 
 export interface RunningService {
   readonly instance: KeptRegistration;
-  /** Deregisters the instance and stops the server as a signal does, but leaves the client and the process running. */
+  /** Deregisters the instance and stops the server as a signal does, but leaves the client and the process running. A server stays open while it serves another name. */
   stop(): Promise<void>;
 }
 
@@ -49,6 +53,9 @@ interface Serving {
   readonly members: readonly string[];
   readonly environment: Environment | undefined;
 }
+
+/** What the services of this process use, until their stop begins. */
+const inUse = new Set<{ readonly server: NodeServer | undefined; readonly close: ServeOptions['close'] }>();
 
 export async function serve(
   serving: Serving,
@@ -61,19 +68,32 @@ export async function serve(
   // Calls for the previous owner of the address arrive as soon as the port is open, so the check begins at once.
   const traffic = server && trafficOf(serverOf(server));
   const stopAccepting = traffic?.accept(mark);
-  const starting = new AbortController();
-  const registering = register(serving, service, options, traffic?.checksMarks ? mark : undefined, starting.signal);
+  const own = { server: server && serverOf(server), close: options.close };
+  const isUsed = (part: keyof typeof own): boolean =>
+    !!own[part] && [...inUse].some((each) => each[part] === own[part]);
+  inUse.add(own);
+  const [starting, following] = [new AbortController(), new AbortController()];
+  const registering = register(serving, service, options, traffic?.checksMarks ? mark : undefined, {
+    starting: starting.signal,
+    following: following.signal,
+  });
   let instance: KeptRegistration | undefined;
   let stopping: Promise<void> | undefined;
   const leave = async (reason?: string): Promise<void> => {
-    if (traffic) traffic.keepsAlive = false;
+    inUse.delete(own);
+    following.abort();
+    if (traffic && !isUsed('server')) traffic.keepsAlive = false;
     if (!instance) starting.abort();
     const { outcome, error } = (await (await registering.catch(() => null))?.stop({ reason })) ?? {};
     const warning = `The service "${name}" could not be deregistered, and may still be listed: ${Object(error).message}`;
     if (outcome === 'failed') warnFirst(warning, 'ManifestRegistrationWarning');
-    await shutDown({ name, server, close: options.close, graceMs: options.graceMs ?? defaultGraceMs }).finally(
-      stopAccepting,
-    );
+    const shutdown = {
+      name,
+      server,
+      close: isUsed('close') ? undefined : own.close,
+      graceMs: options.graceMs ?? defaultGraceMs,
+    };
+    await (isUsed('server') ? leaveOpen(shutdown) : shutDown(shutdown)).finally(stopAccepting);
   };
   // A second signal changes nothing, because `npm start` passes on a Ctrl+C that the program has already got.
   const stop = (reason?: string): Promise<void> => (stopping ??= leave(reason).finally(forget));
@@ -84,6 +104,7 @@ export async function serve(
   } catch (error) {
     forget();
     if (!stopping) {
+      inUse.delete(own);
       stopAccepting?.();
       throw error;
     }
@@ -97,14 +118,15 @@ async function register(
   { server: given, port, interfaces, ...registration }: ServiceDefinition,
   { close: _close, graceMs: _graceMs, ...options }: ServeOptions,
   mark: string | undefined,
-  signal: AbortSignal,
+  { starting: signal, following }: { readonly starting: AbortSignal; readonly following: AbortSignal },
 ): Promise<KeptRegistration> {
   const server = given && serverOf(given);
   const bound = server && (await boundAddress(server, signal));
-  const findHost = () => ownHost(bound?.address, members, signal);
+  const findHost = (until = signal) => ownHost(bound?.address, members, until);
   const host = await (options.keepTrying ? untilFound(findHost, signal) : findHost());
   if (port) await waitForPort(host, port, signal);
-  const address = `${host.includes(':') ? `[${host}]` : host}:${bound?.port ?? port}`;
+  const endpoint = { host, port: Number(bound?.port ?? port) };
+  const address = endpointText(endpoint);
   const scheme = server && 'setSecureContext' in server ? 'https' : 'http';
   const addresses = Object.entries(interfaces ?? { REST: `${scheme}://{address}` }).map(([type, text]) => [
     type,
@@ -119,14 +141,24 @@ async function register(
   const { [servedAsKey]: _copied, ...own }: NonNullable<RegistrationBody['metadata']> = registration.metadata ?? {};
   const metadata = {
     ...own,
+    ...workerMetadata(address),
     ...(environment && !own.environment && { environment }),
     ...(zone && !own.zone && { zone }),
     ...(mark && !leadsElsewhere && { [servedAsKey]: mark }),
   };
-  return client.keepRegistered(
+  const instance = await client.keepRegistered(
     { ...registration, interfaces: Object.fromEntries(addresses), metadata },
     { ...options, signal },
   );
+  if (isDetected(bound?.address))
+    followAddress({ instance, ...endpoint, findHost: () => findHost(following), signal: following });
+  return instance;
+}
+
+/** The workers of `node:cluster`, which PM2 uses too, are one server if they have the same primary and the same address. */
+function workerMetadata(address: string): Record<string, string> {
+  if (!(process.getBuiltinModule('node:cluster') as unknown as Cluster).isWorker) return {};
+  return { [serverKey]: `${process.getBuiltinModule('node:os').hostname()}/${process.ppid}/${address}` };
 }
 
 /** The name of a member in a container often exists only while that member runs. */

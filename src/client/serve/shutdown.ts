@@ -30,17 +30,20 @@ interface Shutdown {
   readonly graceMs: number;
 }
 
-export async function shutDown({ name, server, close, graceMs }: Shutdown): Promise<void> {
+/** Ends one of several services on a server. Its clean-up waits for the requests that are open when its callers have left. */
+export async function leaveOpen(shutdown: Shutdown): Promise<void> {
+  const { server, close, graceMs } = shutdown;
   const deadlineMs = monotonicMs() + graceMs;
-  const warnLate = (consequence: string): void =>
-    warn(
-      `The service "${name}" did not stop within ${graceMs} ms, so ${consequence}, raise graceMs.`,
-      'ManifestStopWarning',
-    );
-  const cleanUp = async (work: unknown): Promise<void> => {
-    if (!(await endsBy(work, Math.max(deadlineMs, monotonicMs() + leastCleanUpMs))))
-      warnLate('its clean-up is not awaited. If it needs longer');
-  };
+  const traffic = server && trafficOf(serverOf(server));
+  await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
+  await endsBy(traffic?.openRequestsEnded(), deadlineMs);
+  await awaitCleanUp(close?.(), deadlineMs, shutdown);
+}
+
+export async function shutDown(shutdown: Shutdown): Promise<void> {
+  const { server, close, graceMs } = shutdown;
+  const deadlineMs = monotonicMs() + graceMs;
+  const cleanUp = (work: unknown): Promise<void> => awaitCleanUp(work, deadlineMs, shutdown);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   if (!traffic) return cleanUp(close?.());
@@ -54,23 +57,38 @@ export async function shutDown({ name, server, close, graceMs }: Shutdown): Prom
   // `close` of a server ends only the connections that are idle at that moment.
   const sweep = setInterval(() => {
     traffic.closeIdleConnections();
+    traffic.watchStreams();
     if (!traffic.hasOnlyEndlessStreams) return;
     onlyStreamsRemain();
     streamsEndMs = Math.min(streamsEndMs, monotonicMs() + streamsMs);
-    if (monotonicMs() >= streamsEndMs) traffic.cutOffEndlessStreams();
+    if (monotonicMs() >= streamsEndMs) traffic.cutOffSilentStreams();
   }, pollMs);
   const ended = endsBy(drained, deadlineMs).then((isInTime) => {
     clearInterval(sweep);
-    if (!isInTime && !traffic.hasOnlyEndlessStreams) warnLate('its open requests are cut off. If they need longer');
+    if (!isInTime && !traffic.hasOnlyEndlessStreams)
+      warnLate(shutdown, 'its open requests are cut off. If they need longer');
     traffic.cutOffAll();
   });
-  // The clean-up begins while the streams are open, so that it can end them in their own protocol.
-  await Promise.race([ended, onlyStreams]);
+  // The clean-up begins while the streams are open, so that it can end them in their own protocol. An application
+  // has begun its own clean-up already, and finishes that only after its last connection.
+  await Promise.race(ownerClosed ? [ended] : [ended, onlyStreams]);
   try {
     await cleanUp(ownerClosed).finally(() => cleanUp(close?.()));
   } finally {
     await ended;
   }
+}
+
+async function awaitCleanUp(work: unknown, deadlineMs: number, shutdown: Shutdown): Promise<void> {
+  if (!(await endsBy(work, Math.max(deadlineMs, monotonicMs() + leastCleanUpMs))))
+    warnLate(shutdown, 'its clean-up is not awaited. If it needs longer');
+}
+
+function warnLate({ name, graceMs }: Shutdown, consequence: string): void {
+  warn(
+    `The service "${name}" did not stop within ${graceMs} ms, so ${consequence}, raise graceMs.`,
+    'ManifestStopWarning',
+  );
 }
 
 /** Callers learn of a deregistration at different times, and closing a port resets the connections that wait there. */

@@ -1,5 +1,6 @@
 /** Sees the connections and requests of a server before the program's listeners do. */
 
+import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -14,10 +15,18 @@ const requestEvents = new Set<unknown>(['request', 'checkContinue', 'checkExpect
 /** The first request of a new connection may be on its way for this long. */
 const firstRequestMs = 1_000;
 
+/** A stream of events that has sent nothing for this time is taken to wait for ever. */
+const silentMs = 3_000;
+
+/** Without the code of an error, the callers of an HTTP/2 session would see their streams end as usual. */
+const http2InternalError = 2;
+
 /** An open request. An upgraded connection has no response. */
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse | undefined;
+  /** When a stream of events last sent something, or when the stop began to watch it. */
+  sentMs?: number;
 }
 
 /** Several services can share a server, and so its traffic. */
@@ -96,7 +105,7 @@ export class Traffic {
     const isHttp1 = request.httpVersionMajor === 1;
     if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
     const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
-    const exchange = { request, response };
+    const exchange: Exchange = { request, response };
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
       if (this.#exchanges.get(channel) === exchange) this.#exchanges.delete(channel);
@@ -109,9 +118,32 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  /** A regular end would make the program's next write fail with an error that it does not expect. */
-  cutOffEndlessStreams(): void {
-    for (const [channel, exchange] of this.#exchanges) if (isEndless(exchange)) channel.destroy();
+  /** Resolves when the requests that are open now have ended, except for endless streams. */
+  async openRequestsEnded(): Promise<void> {
+    const open = [...this.#exchanges].filter(([, exchange]) => !isEndless(exchange));
+    const closed = (each: EventEmitter | undefined) => new Promise((resolve) => each?.once('close', resolve));
+    await Promise.all(open.map(([channel, { response }]) => Promise.race([closed(response), closed(channel)])));
+  }
+
+  /** Notes from now on when each stream of events sends something. Before a stop, no write pays for this. */
+  watchStreams(): void {
+    for (const exchange of this.#exchanges.values()) {
+      const { response } = exchange;
+      if (!response || exchange.sentMs !== undefined || !isEndless(exchange)) continue;
+      const { write } = response;
+      exchange.sentMs = systemFacilities.monotonicMs();
+      response.write = (...facts: unknown[]): boolean => {
+        exchange.sentMs = systemFacilities.monotonicMs();
+        return Reflect.apply(write, response, facts);
+      };
+    }
+  }
+
+  /** Cuts off the upgraded connections, and the streams of events that no longer send. */
+  cutOffSilentStreams(): void {
+    const silentSinceMs = systemFacilities.monotonicMs() - silentMs;
+    for (const [channel, exchange] of this.#exchanges)
+      if (isEndless(exchange) && (exchange.sentMs ?? silentSinceMs) <= silentSinceMs) cutOff(channel, exchange);
   }
 
   closeIdleConnections(): void {
@@ -125,9 +157,23 @@ export class Traffic {
   }
 
   cutOffAll(): void {
+    for (const [channel, exchange] of this.#exchanges) cutOff(channel, exchange);
+    for (const session of this.#sessions) if (!session.destroyed) session.goaway(http2InternalError);
     this.#server.closeAllConnections?.();
-    for (const open of [...this.#sessions, ...this.#exchanges.keys(), ...this.#connections.keys()]) open.destroy();
+    for (const open of [...this.#sessions, ...this.#connections.keys()]) open.destroy();
   }
+}
+
+/** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */
+function cutOff(channel: Duplex, { request, response }: Exchange): void {
+  // Without an error, HTTP/2 would close the stream with the code NO_ERROR.
+  if (request.httpVersionMajor > 1) return void channel.destroy(new Error('The service has stopped.'));
+  // The end of the connection is the end of a response without chunks, as a proxy gets it over HTTP/1.0.
+  if (response?.headersSent && !response.chunkedEncoding && !response.writableFinished) {
+    const tcp = (channel as { _parent?: Socket | null })._parent ?? (channel as Socket);
+    if (!tcp.destroyed && tcp.remotePort) tcp.resetAndDestroy();
+  }
+  channel.destroy();
 }
 
 /** An upgraded connection, such as a WebSocket, or a GET stream of events. The stream of a POST is the result of a call. */

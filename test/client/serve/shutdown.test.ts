@@ -1,13 +1,16 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import http2 from 'node:http2';
+import https from 'node:https';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
+import tls from 'node:tls';
 import Fastify from 'fastify';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient, type ServeOptions, type ServiceDefinition } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 
 /** No test lasts this long, so a stop that waits for the grace fails its test. */
 const endlessMs = 3_600_000;
@@ -19,10 +22,10 @@ beforeAll(async () => {
 afterAll(() => registry.close());
 afterEach(() => void vi.restoreAllMocks());
 
-function serve(server: ServiceDefinition['server'], options: ServeOptions) {
+function serve(server: ServiceDefinition['server'], options: ServeOptions, name = 'billing') {
   const client = new ManifestClient(registry.url);
   onTestFinished(() => client.close());
-  return client.serve({ name: 'billing', version: '1.0.0', server }, { graceMs: endlessMs, ...options });
+  return client.serve({ name, version: '1.0.0', server }, { graceMs: endlessMs, ...options });
 }
 
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
@@ -90,4 +93,101 @@ test('an idle session of HTTP/2 does not hold the stop', async () => {
   const session = http2.connect(urlOf(server));
   expect(await text(session.request())).toBe('ok');
   await Promise.all([service.stop(), once(session, 'close')]);
+});
+
+/** Sends an event every 50 ms, and ends after `count` events. */
+function sendEvents(response: Pick<ServerResponse, 'writeHead' | 'write' | 'end' | 'once'>, count: number): void {
+  response.writeHead(200, { 'content-type': 'text/event-stream' });
+  let sent = 0;
+  const timer = setInterval(
+    () => (++sent > count ? response.end('data: done\n\n') : response.write('data: 1\n\n')),
+    50,
+  );
+  response.once('close', () => clearInterval(timer));
+}
+
+test('a GET stream of events that is still sending may finish', async () => {
+  const server = createServer((_, response) => sendEvents(response, 80)).listen(0);
+  const service = await serve(server, {});
+  const [events] = await Promise.all([(await fetch(urlOf(server))).text(), service.stop()]);
+  expect(events).toMatch(/done\n\n$/);
+});
+
+test('a stream that sends for ever is cut off at the end of the grace, and the hooks of Fastify still run', async () => {
+  const [app, closed, warnings] = [Fastify(), [] as string[], vi.spyOn(process, 'emitWarning').mockReturnValue()];
+  app.get('/', (_, reply) => sendEvents(reply.hijack().raw, Number.POSITIVE_INFINITY));
+  await app.addHook('onClose', async () => void closed.push('app')).listen({ port: 0, host: '127.0.0.1' });
+  const service = await serve(app, { graceMs: 3_500, close: () => closed.push('database') });
+  const events = (await fetch(urlOf(app.server))).text().catch(() => 'cut off');
+  await service.stop();
+  expect([await events, closed, warnings.mock.calls]).toEqual(['cut off', ['app', 'database'], []]);
+});
+
+const certificate = issueClientPortCertificate('s'.repeat(32), ['billing']);
+const sendForEver = (_: unknown, response: unknown) => sendEvents(response as ServerResponse, Number.POSITIVE_INFINITY);
+
+function overHttp10(socket: Socket): Socket {
+  socket.write('GET / HTTP/1.0\r\n\r\n');
+  return socket;
+}
+
+test.each<[string, () => Server, (server: Server) => NodeJS.ReadableStream]>([
+  ['HTTP/1.0', () => createServer(sendForEver), (server) => overHttp10(connect(portOf(server), '127.0.0.1'))],
+  [
+    'HTTP/1.0 with TLS',
+    () => https.createServer(certificate, sendForEver),
+    (server) => overHttp10(tls.connect({ port: portOf(server), host: '127.0.0.1', rejectUnauthorized: false })),
+  ],
+  [
+    'HTTP/2',
+    () => http2.createServer(sendForEver),
+    (server) =>
+      http2
+        .connect(urlOf(server))
+        .on('error', () => {})
+        .request(),
+  ],
+])('a caller over %s gets an error when its stream is cut off', async (_title, create, call) => {
+  const server = create().listen(0);
+  const service = await serve(server, { graceMs: 10 });
+  const stream = call(server);
+  const ended = once(stream, 'end').then(
+    () => 'complete',
+    () => 'cut off',
+  );
+  await once(stream, 'data');
+  await service.stop();
+  expect(await ended).toBe('cut off');
+});
+
+test('the stop of one name leaves the server and a shared clean-up to the other name', async () => {
+  const [server, close] = [createServer((_, response) => response.end('ok')).listen(0), vi.fn()];
+  const [old, kept] = [await serve(server, { close }, 'mailer'), await serve(server, { close }, 'notify')];
+  await old.stop();
+  const call = (mark: string) => fetch(urlOf(server), { headers: { 'manifest-service': mark } });
+  const response = await call('notify');
+  expect([response.status, response.headers.get('connection')]).toEqual([200, 'keep-alive']);
+  expect((await call('mailer')).status).toBe(421);
+  expect(close).not.toHaveBeenCalled();
+  await kept.stop();
+  expect([server.listening, close.mock.calls.length]).toEqual([false, 1]);
+});
+
+test.each([
+  ['one name', 1],
+  ['both names at once', 2],
+])('the clean-up at the stop of %s waits for an open request', async (_title, count) => {
+  const server = createServer().listen(0);
+  const ends: boolean[] = [];
+  const services = [];
+  for (const name of ['mailer', 'notify'])
+    services.push(await serve(server, { close: () => ends.push(response.writableEnded) }, name));
+  const answer = fetch(urlOf(server));
+  const response: ServerResponse = (await once(server, 'request'))[1];
+  const stopped = Promise.all(services.slice(0, count).map((each) => each.stop()));
+  // The quiet time after the request lasts a second.
+  setTimeout(() => response.end(), 1_500);
+  await Promise.all([stopped, answer]);
+  expect([ends, server.listening]).toEqual([Array(count).fill(true), count === 1]);
+  await services[1]?.stop();
 });

@@ -1,12 +1,14 @@
 """Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
 
-``/events`` sends one event and then waits for ever, ``/hang`` never responds, and other paths return the names of the headers.
+``/events`` sends one event and then waits for ever, ``/answer`` sends events for four seconds, ``/hang`` never responds, and
+``/`` returns the names of the headers.
 """
 
 import asyncio
 import importlib
 import sys
 import threading
+import time
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import ThreadingMixIn
@@ -16,10 +18,21 @@ from wsgiref.simple_server import WSGIServer, make_server
 from chora_manifest_client import ManifestClient
 
 EVENT = b"data: 1\n\n"
+ANSWER = [*[EVENT] * 40, b"data: done\n\n"]
+
+
+def answer() -> Iterator[bytes]:
+    for event in ANSWER:
+        yield event
+        time.sleep(0.1)
 
 
 def wsgi(environ: Any, start_response: Any) -> Iterator[bytes]:
     environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
+    if environ["PATH_INFO"] == "/answer":
+        start_response("200 OK", [("Content-Type", "text/event-stream")])
+        yield from answer()
+        return
     if environ["PATH_INFO"] == "/events":
         start_response("200 OK", [("Content-Type", "text/event-stream")])
         yield EVENT
@@ -36,6 +49,15 @@ class Handler(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("content-length", 0)))
         if self.path == "/hang":
             threading.Event().wait()
+        if self.path == "/answer":
+            self.send_response(200)
+            self.send_header("Content-Type", "text/event-stream")
+            self.send_header("Connection", "close")
+            self.end_headers()
+            with suppress(BrokenPipeError):
+                for event in answer():
+                    self.wfile.write(event)
+            return
         body = EVENT if self.path == "/events" else " ".join(self.headers).lower().encode()
         self.send_response(200)
         self.send_header(*(("Content-Type", "text/event-stream") if body == EVENT else ("Content-Length", str(len(body)))))
@@ -58,6 +80,13 @@ async def asgi(scope: Any, receive: Any, send: Any) -> None:
         return
     if scope["type"] == "websocket":
         await send({"type": "websocket.accept"})
+    elif scope["path"] == "/answer":
+        await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
+        for event in ANSWER:
+            await send({"type": "http.response.body", "body": event, "more_body": True})
+            await asyncio.sleep(0.1)
+        await send({"type": "http.response.body"})
+        return
     elif scope["path"] in ("/events", "/shielded"):
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
         await send({"type": "http.response.body", "body": EVENT, "more_body": True})

@@ -8,7 +8,7 @@ from typing import Any, Awaitable, Callable, Dict, List, Set, Tuple
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
-from .open_work import Work, work_of
+from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
 Message = Dict[str, Any]
@@ -18,13 +18,14 @@ Send = Callable[[Message], Awaitable[None]]
 _SERVICE_HEADER = SERVICE_HEADER.encode()
 
 
-class Exchange:
+class Exchange(OpenWork):
     """A request whose response is not complete, or a WebSocket."""
 
     def __init__(self, scope: Message) -> None:
+        super().__init__(Work.ENDLESS_STREAM if scope["type"] == "websocket" else Work.REQUEST)
         self.scope = scope
         self.task: Any = asyncio.current_task()
-        self.work = Work.ENDLESS_STREAM if scope["type"] == "websocket" else Work.REQUEST
+        self.is_refused = False
         self.is_cancelled = False
 
     def cancel(self) -> None:
@@ -52,7 +53,7 @@ class AsgiGuard:
         self.open.add(exchange)
         try:
             if refusal := refusal_headers(self._mark, requested):
-                exchange.work = Work.ENDLESS_STREAM
+                exchange.work, exchange.is_refused = Work.ENDLESS_STREAM, True
                 await _refuse(scope, receive, send, refusal)
             elif scope["type"] == "websocket":
                 await self.app(scope, _noting_disconnect(exchange, receive), send)
@@ -61,8 +62,8 @@ class AsgiGuard:
         except asyncio.CancelledError:
             if not exchange.is_cancelled:
                 raise
-            # A finite stream stays incomplete, so that its caller sees the loss.
-            if scope["type"] == "http" and exchange.work is Work.ENDLESS_STREAM and exchange in self.open:
+            # Any other response stays incomplete, so that its caller sees the loss.
+            if scope["type"] == "http" and exchange.is_refused:
                 await send({"type": "http.response.body"})
         finally:
             self.open.discard(exchange)
@@ -78,6 +79,8 @@ class AsgiGuard:
                 if self._arrivals.is_stopping:
                     headers = [*(each for each in headers if each[0].lower() != b"connection"), (b"connection", b"close")]
                 message = {**message, "headers": headers}
+            if exchange.work is Work.ENDLESS_STREAM:
+                exchange.note_event()
             await send(message)
             if message["type"] == "http.response.body" and not message.get("more_body"):
                 self.open.discard(exchange)

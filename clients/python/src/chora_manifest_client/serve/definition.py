@@ -5,6 +5,8 @@ from __future__ import annotations
 import logging
 import os
 import re
+import socket
+import sys
 from typing import Any, Callable, Dict, Iterable, Mapping, Optional, Sequence
 
 from .. import arguments
@@ -24,6 +26,21 @@ POLL_SECONDS = 0.05
 
 #: The time between two searches for a route to a member.
 ROUTE_SECONDS = 1.0
+
+#: The workers of one server have the same text under this key of the metadata, so that a minimum counts them once.
+SERVER_KEY = "manifest_server"
+
+
+def address_text(host: str, port: int) -> str:
+    """Returns ``host:port``, with brackets around an IPv6 address."""
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def _is_worker() -> bool:
+    """Uvicorn and Hypercorn start their workers with ``multiprocessing``, and Gunicorn names itself in the environment."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    is_child = multiprocessing is not None and multiprocessing.parent_process() is not None
+    return is_child or os.environ.get("SERVER_SOFTWARE", "").startswith("gunicorn/")
 
 
 class ServeOptions(TypedDict, total=False):
@@ -64,10 +81,14 @@ class Definition:
         self._members = members
         self._has_warned = False
 
+    def find_host(self, bound: Optional[str]) -> str:
+        """Raises ``UnavailableError`` if no route leads to a member."""
+        return own_host(bound, self._members)
+
     def host(self, bound: Optional[str]) -> Optional[str]:
         """Returns ``None`` if the caller should try again: the name of a member may exist only while that member runs."""
         try:
-            return own_host(bound, self._members)
+            return self.find_host(bound)
         except UnavailableError as error:
             if not self._arguments.get("keep_trying"):
                 raise
@@ -78,11 +99,13 @@ class Definition:
 
     def at(self, host: str, port: int, has_tls: bool = False, is_marked: bool = False) -> Dict[str, Any]:
         """Returns the arguments of ``registered``. Only a server that refuses the calls for other services is marked."""
-        address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        address = address_text(host, port)
         given = self._arguments.get("interfaces", {"REST": "https://{address}" if has_tls else "http://{address}"})
         filled = {kind: text.replace("{address}", address) if isinstance(text, str) else text for kind, text in given.items()}
         # The metadata may be a copy from another instance, whose mark this server does not accept.
         metadata = {key: value for key, value in self._arguments["metadata"].items() if key != SERVED_AS_KEY}
+        if _is_worker():
+            metadata[SERVER_KEY] = f"{socket.gethostname()}/{os.getppid()}/{address}"
         # Callers send the mark to every HTTP address, and another server, such as a gateway, could refuse it.
         urls = (re.match(r"https?://([^/?#]*)", str(text), re.IGNORECASE) for text in filled.values())
         if is_marked and all(url[1] == address for url in urls if url):

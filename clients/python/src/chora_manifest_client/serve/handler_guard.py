@@ -9,21 +9,24 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
-from .open_work import Work, work_of
+from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
 #: A refused caller that sends nothing for this time must not hold a server that has only one thread.
 _SILENCE_SECONDS = 2.0
 
 
-class Connection:
+class Connection(OpenWork):
     """What an open connection does."""
 
     def __init__(self) -> None:
-        self.work = Work.REQUEST
+        super().__init__()
         #: This is ``None`` unless the connection waits for a request.
         self.idle_since: Optional[float] = None
         self.status = 0
+        self.are_writes_noted = False
+        self.is_refused = False
+        self.is_cut = False
 
 
 def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[socket.socket, Connection]) -> type:
@@ -38,6 +41,18 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
     def await_request(handler: Any) -> None:
         state = state_of(handler)
         state.work, state.idle_since = Work.REQUEST, time.monotonic()
+
+    def expect_content(handler: Any, content_type: str) -> None:
+        state, write = state_of(handler), handler.wfile.write
+        state.work = work_of(handler.command, content_type)
+        if state.work is not Work.ENDLESS_STREAM or state.are_writes_noted:
+            return
+
+        def noting(data: bytes) -> Any:
+            state.note_event()
+            return write(data)
+
+        handler.wfile.write, state.are_writes_noted = noting, True
 
     # wsgiref does not call ``handle_one_request``.
     def setup(handler: Any) -> None:
@@ -58,7 +73,7 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
         if not base.parse_request(handler):
             return False
         if refusal := refusal_of(handler):
-            state.work = Work.ENDLESS_STREAM
+            state.work, state.is_refused = Work.ENDLESS_STREAM, True
             _refuse(handler, refusal)
             return False
         del handler.headers[SERVICE_HEADER]
@@ -77,12 +92,12 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
 
     def send_header(handler: Any, keyword: str, value: str) -> None:
         if keyword.lower() == "content-type":
-            state_of(handler).work = work_of(handler.command, str(value))
+            expect_content(handler, str(value))
         base.send_header(handler, keyword, value)
 
     # wsgiref writes the headers of its application itself, so only the request can announce a stream.
     def get_environ(handler: Any) -> Any:
-        state_of(handler).work = work_of(handler.command, handler.headers.get("accept", ""))
+        expect_content(handler, handler.headers.get("accept", ""))
         return base.get_environ(handler)
 
     methods = [setup, handle_one_request, handle_expect_100, parse_request, send_response_only, end_headers, send_header]

@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import enum
+import math
+import time
 
 #: A stream has this time to react to each step of the stop.
 REACTION_SECONDS = 1.0
+
+#: A stream of events that has sent nothing for this time is taken to wait for ever.
+_SILENT_SECONDS = 3.0
 
 
 class Work(enum.Enum):
@@ -17,6 +22,24 @@ class Work(enum.Enum):
     FINITE_STREAM = enum.auto()
     #: A WebSocket, the events of a GET, or the body of a refused request. The stop ends it after all other work.
     ENDLESS_STREAM = enum.auto()
+
+
+class OpenWork:
+    """An open request or connection."""
+
+    def __init__(self, work: Work = Work.REQUEST) -> None:
+        self.work = work
+        self._sent_at = -math.inf
+
+    def note_event(self) -> None:
+        """Call this when a stream of events sends something."""
+        self._sent_at = time.monotonic()
+
+    @property
+    def present_work(self) -> Work:
+        """The events of a GET may well have an end while they are still being sent."""
+        is_sending = self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
+        return Work.FINITE_STREAM if is_sending else self.work
 
 
 def work_of(method: str, content_type: str) -> Work:

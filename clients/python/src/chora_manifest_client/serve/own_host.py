@@ -22,10 +22,22 @@ _RETRY_SECONDS = 0.25
 #: An agent responds only after it has waited up to 5 s for the members.
 _AGENT_RESPONSE_SECONDS = 10.0
 
+_ALL_INTERFACES = ("0.0.0.0", "::")
+
+
+def is_detected(bound: Optional[str]) -> bool:
+    """Whether ``own_host`` has to detect the host, because neither the server nor the user states it."""
+    return (not bound or bound in _ALL_INTERFACES) and not os.environ.get("MANIFEST_ADDRESS")
+
+
+def has_address(host: str) -> bool:
+    """Whether this machine has the IP address. Binding would not show that, because a machine may allow any address."""
+    return _host_towards(host, 9, socket.AF_INET6 if ":" in host else socket.AF_INET) == host
+
 
 def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
     """``bound`` is the address on which the server listens, if it is known."""
-    if bound and bound not in ("0.0.0.0", "::"):
+    if bound and bound not in _ALL_INTERFACES:
         return bound
     if named := os.environ.get("MANIFEST_ADDRESS"):
         return _checked_host(named)
@@ -35,7 +47,7 @@ def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
     # Unlike Node.js, asyncio accepts no IPv4 connections on "::".
     families = {"0.0.0.0": [socket.AF_INET], "::": [socket.AF_INET6]}
     for family in families.get(bound or "", [socket.AF_INET, socket.AF_INET6]):
-        if hosts := [host for member in members if (host := _host_towards(member, family))]:
+        if hosts := [host for member in members if (host := _host_towards(member.host, member.port, family))]:
             return min(hosts, key=lambda each: ipaddress.ip_address(each).is_loopback)
     raise UnavailableError(
         "service_unavailable",
@@ -69,11 +81,11 @@ def _checked_host(value: str) -> str:
         raise ValidationError("validation_error", message, field="MANIFEST_ADDRESS") from None
 
 
-def _host_towards(member: Address, family: int) -> Optional[str]:
+def _host_towards(host: str, port: int, family: int) -> Optional[str]:
     """Connecting a UDP socket chooses a route and sends nothing, so this also works while the member is down."""
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as route:
-            route.connect((member.host, member.port))
+            route.connect((host, port))
             return str(route.getsockname()[0])
     except OSError:
         return None

@@ -12,6 +12,7 @@ from typing import AsyncIterator, Callable
 from ..errors import ValidationError
 from ..registered import AsyncRegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
+from .moving import following_address
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -40,8 +41,9 @@ async def _keep(registered: _Registered, service: Definition, port: int) -> None
         while not (host := await asyncio.to_thread(service.host, None)):
             await asyncio.sleep(ROUTE_SECONDS)
         await _wait_for_port(service.name, host, port)
-        async with registered(**service.at(host, port), handle_signals=True):
-            await asyncio.Event().wait()
+        async with registered(**service.at(host, port), handle_signals=True) as instance:
+            with following_address(service, instance, None, host, port):
+                await asyncio.Event().wait()
     except Exception as error:
         _logger.error("service %r is not registered: %s", service.name, error)
         raise

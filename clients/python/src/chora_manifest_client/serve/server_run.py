@@ -8,7 +8,7 @@ import queue
 import signal
 import threading
 import time
-from typing import Any, Callable, Dict, Optional
+from typing import Any, Callable, Dict, Optional, Tuple
 
 from .. import fork_safety
 from ..end_reasons import reason_of_exception, reason_of_signal
@@ -16,6 +16,7 @@ from ..errors import ValidationError
 from ..exit_handlers import SIGNALS
 from ..registered import RegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
+from .moving import following_address
 from .servers import Server, control_of
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -82,11 +83,13 @@ class ServerRun:
     def _keep(self) -> None:
         was_registered = False
         try:
-            self._instance = self._prepare()
-            if self._instance is not None:
+            if address := self._wait_for_address():
+                bound, host, port = address
+                registration = self._service.at(host, port, self._server.has_tls, self._server.sees_requests)
+                self._instance = self._registered(**registration)
                 if not self._end_reasons.empty():
                     self._instance._stop_trying()
-                with self._instance:
+                with self._instance, following_address(self._service, self._instance, bound, host, port):
                     was_registered = True
                     self._instance.manager.note_reason(self._end_reasons.get())
         except Exception as error:
@@ -98,15 +101,15 @@ class ServerRun:
                 self._server.arrivals.wait_for_quiet(self._grace, self._server.catch_up)
             self._server.stop()
 
-    def _prepare(self) -> Optional[RegisteredInstance]:
-        """Waits until the server listens. Returns ``None`` if the run ends first."""
+    def _wait_for_address(self) -> Optional[Tuple[str, str, int]]:
+        """Returns the address on which the server listens, its host for others and its port, or ``None`` if the run ends."""
         while self._end_reasons.empty():
             bound = self._server.address()
             if isinstance(bound, (str, bytes)):
                 message = "Other machines cannot reach a Unix socket. Let the server listen on a TCP port."
                 raise ValidationError("validation_error", message, field="server")
             if bound and (host := self._service.host(bound[0])):
-                return self._registered(**self._service.at(host, bound[1], self._server.has_tls, self._server.sees_requests))
+                return bound[0], host, bound[1]
             time.sleep(ROUTE_SECONDS if bound else POLL_SECONDS)
         return None
 
@@ -117,5 +120,6 @@ class ServerRun:
             return
         text = "service %r did not stop within %g s, so the process ends. If its requests need longer, raise grace"
         _logger.error(text, self._service.name, self._grace)
+        self._server.reset_at_exit()
         # Python cannot interrupt the thread of a request, and a normal exit would wait for that thread.
         os._exit(1)

@@ -13,6 +13,7 @@ from http.server import BaseHTTPRequestHandler
 from typing import Any, Callable, Dict, List
 
 from .arrivals import Arrivals
+from .cutting import reset, reset_at_close, shut_down
 from .handler_guard import Connection, guarded_handler
 from .open_work import REACTION_SECONDS, Work
 
@@ -29,6 +30,8 @@ class SocketServerControl:
         self.has_tls = isinstance(server.socket, ssl.SSLSocket)
         self.arrivals = Arrivals()
         self._connections: Dict[socket.socket, Connection] = {}
+        #: A connection is not closed while this lock is held, so its descriptor stays valid.
+        self._closing = threading.Lock()
         self._is_port_closed = False
         self._is_cut = False
         self._closed = threading.Event()
@@ -46,7 +49,7 @@ class SocketServerControl:
             self._server.daemon_threads = self.sees_requests
         self._before("process_request", self._note_connection)
         for method in ("shutdown_request", "close_request"):
-            self._before(method, lambda request: self._connections.pop(request, None))
+            self._before(method, self._forget)
         self._before("server_close", self._close_port)
         try:
             with self._server:
@@ -66,21 +69,42 @@ class SocketServerControl:
             # A handler of ``http.server`` waits for the next request without a limit.
             for request, state in self._connections.copy().items():
                 if (since := state.idle_since) is not None and time.monotonic() - since >= _IDLE_SECONDS:
-                    _shut_down(request, socket.SHUT_RD)
+                    shut_down(request, socket.SHUT_RD)
             # An open request may need a stream, so the streams end last.
             if not self._open(Work.REQUEST, Work.FINITE_STREAM):
-                for request in self._open(Work.ENDLESS_STREAM):
-                    _shut_down(request, socket.SHUT_RDWR)
+                self._cut(self._open(Work.ENDLESS_STREAM))
 
     def cut_streams(self) -> bool:
         """Returns false, and does nothing, if streams are not what delays the stop."""
         streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
         if not streams or self._open(Work.REQUEST):
             return False
-        for request in streams:
-            _shut_down(request, socket.SHUT_RDWR)
+        self._cut(streams)
         self._is_cut = True
         return True
+
+    def reset_at_exit(self) -> None:
+        """Makes the end of the process an error for the callers of the open requests."""
+        for request, state in self._connections.copy().items():
+            if state.idle_since is None:
+                reset_at_close(request)
+
+    def _cut(self, requests: List[socket.socket]) -> None:
+        with self._closing:
+            for request in requests:
+                state = self._connections.get(request)
+                if state is None or state.is_cut:
+                    continue
+                state.is_cut = True
+                # A reset would discard a refusal that its caller has not read yet.
+                if state.is_refused:
+                    shut_down(request, socket.SHUT_RDWR)
+                else:
+                    reset(request)
+
+    def _forget(self, request: socket.socket) -> None:
+        with self._closing:
+            self._connections.pop(request, None)
 
     def _before(self, method: str, action: Callable[..., object]) -> None:
         original = getattr(self._server, method)
@@ -126,6 +150,7 @@ class SocketServerControl:
         until = time.monotonic() + REACTION_SECONDS
         while self._connections and time.monotonic() < until:
             time.sleep(_POLL_SECONDS)
+        self._cut(self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM))
 
     def _has_backlog(self) -> bool:
         # A failed server has closed its port already.
@@ -135,10 +160,4 @@ class SocketServerControl:
         return False
 
     def _open(self, *kinds: Work) -> List[socket.socket]:
-        return [request for request, state in self._connections.copy().items() if state.work in kinds]
-
-
-def _shut_down(request: socket.socket, how: int) -> None:
-    # The method of a TLS socket would also end the encryption, while its handler still uses the socket.
-    with suppress(OSError):
-        socket.socket.shutdown(request, how)
+        return [request for request, state in self._connections.copy().items() if state.present_work in kinds]

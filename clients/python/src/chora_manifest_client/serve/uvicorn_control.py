@@ -12,6 +12,7 @@ from typing import Any, Callable, List, Optional
 from ..exit_handlers import PROPAGATION_SECONDS
 from .arrivals import Arrivals
 from .asgi_guard import AsgiGuard, Exchange
+from .cutting import reset_at_close
 from .open_work import REACTION_SECONDS, Work
 
 _POLL_SECONDS = 0.05
@@ -78,17 +79,14 @@ class UvicornControl:
             self._ended.wait(PROPAGATION_SECONDS)
         self._server.should_exit = True
         # An open request may need a stream, as an MCP tool does, so the streams end last.
-        while not self._ended.wait(_POLL_SECONDS):
-            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
-                break
-        else:
+        if not self._wait_for_only_endless_streams():
             return
         # sse-starlette wraps this method to end its streams, such as those of an MCP server.
         self._handle_exit(signal.SIGTERM, None)
-        if self._ended.wait(REACTION_SECONDS):
+        if self._ended.wait(REACTION_SECONDS) or not self._wait_for_only_endless_streams():
             return
         streams = self._open(Work.ENDLESS_STREAM)
-        self._in_loop(self._cancel_endless_streams)
+        self._in_loop(lambda: self._cancel(streams))
         if not self._ended.wait(REACTION_SECONDS):
             self._in_loop(lambda: self._abandon(streams))
 
@@ -96,6 +94,18 @@ class UvicornControl:
         """Returns false, and does nothing, if streams are not what delays the stop."""
         streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
         return bool(streams) and not self._open(Work.REQUEST) and self._in_loop(lambda: self._abandon(streams))
+
+    def reset_at_exit(self) -> None:
+        """Makes the end of the process an error for the callers of the open requests."""
+        for transport in self._transports_of(self._open(*Work)):
+            reset_at_close(transport.get_extra_info("socket"))
+
+    def _wait_for_only_endless_streams(self) -> bool:
+        """Returns false if the server has ended."""
+        while not self._ended.wait(_POLL_SECONDS):
+            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
+                return True
+        return False
 
     async def _serve(self, serve: Any, *arguments: Any, **options: Any) -> None:
         await serve(*arguments, **options)
@@ -107,25 +117,33 @@ class UvicornControl:
             self._is_loop_stopped = True
             asyncio.get_running_loop().stop()
 
-    def _cancel_endless_streams(self) -> None:
-        for each in self._open(Work.ENDLESS_STREAM):
+    def _cancel(self, streams: List[Exchange]) -> None:
+        """Uvicorn closes a WebSocket in its own protocol, and a refusal is complete without its body."""
+        self._reset([each for each in streams if each.scope["type"] == "http" and not each.is_refused])
+        for each in streams:
             each.cancel()
+
+    def _reset(self, streams: List[Exchange]) -> None:
+        for transport in self._transports_of(streams):
+            reset_at_close(transport.get_extra_info("socket"))
+            transport.abort()
+
+    def _transports_of(self, exchanges: List[Exchange]) -> List[Any]:
+        scopes = {id(each.scope) for each in exchanges}
+        connections = self._server.server_state.connections.copy()
+        return [each.transport for each in connections if id(getattr(each, "scope", None)) in scopes]
 
     def _abandon(self, streams: List[Exchange]) -> None:
         """Lets Uvicorn go on to the lifespan function, even if a peer reads nothing or a handler waits for a thread."""
         self._abandoned += streams
-        state = self._server.server_state
-        scopes = {id(each.scope) for each in streams}
-        for connection in list(state.connections):
-            if id(getattr(connection, "scope", None)) in scopes:
-                connection.transport.abort()
+        self._reset(streams)
         for each in streams:
             if not each.is_cancelled:
                 each.cancel()
-            state.tasks.discard(each.task)
+            self._server.server_state.tasks.discard(each.task)
 
     def _open(self, *kinds: Work) -> List[Exchange]:
-        return [each for each in self._guard.open.copy() if each.work in kinds] if self._guard else []
+        return [each for each in self._guard.open.copy() if each.present_work in kinds] if self._guard else []
 
     def _in_loop(self, action: Callable[[], object]) -> bool:
         """Returns false if the server does not run."""

@@ -1,0 +1,55 @@
+/** Keeps a registration at an address that its machine has. `moving.py` has the same rule for Python. */
+
+import { isLoopback } from '../../base/loopback.ts';
+import { interfaceAddresses } from '../../base/own-address.ts';
+import { endpointText } from '../../model/endpoints.ts';
+import { warn } from '../calls/warnings.ts';
+import type { KeptRegistration } from '../registration/kept-registration.ts';
+
+interface Following {
+  readonly instance: Pick<KeptRegistration, 'name' | 'state' | 'move'>;
+  readonly host: string;
+  readonly port: number;
+  readonly findHost: () => Promise<string>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Moves the instance when its machine has lost the detected address. A new route alone, such as that of a VPN, moves
+ * nothing, because the callers still reach the old address.
+ */
+export function followAddress({ instance, host, port, findHost, signal }: Following, lookMs = 5_000): void {
+  let current = host;
+  const look = async (): Promise<void> => {
+    if (hasAddress(current)) return;
+    const found = await findHost();
+    // A machine without a network has only its loopback address, which no caller reaches.
+    if (found === current || isLoopback(found) || signal.aborted) return;
+    const [from, to] = [endpointText({ host: current, port }), endpointText({ host: found, port })];
+    await instance.move((text) => withAddress(text, from, to));
+    current = found;
+    const text = `The service "${instance.name}" has moved from ${from} to ${to}, because the address of its machine has changed.`;
+    warn(text, 'ManifestRegistrationWarning');
+  };
+  const lookLater = (): void => {
+    setTimeout(() => {
+      // The next look repeats a move that has failed, and the heartbeats report a registry that cannot be reached.
+      if (!signal.aborted && instance.state !== 'stopped') void look().then(lookLater, lookLater);
+    }, lookMs).unref();
+  };
+  if (!isLoopback(host)) lookLater();
+}
+
+function hasAddress(host: string): boolean {
+  try {
+    return interfaceAddresses().some(({ address }) => address === host);
+  } catch {
+    // A sandbox can forbid listing the interfaces, and then the route decides.
+    return false;
+  }
+}
+
+/** Replaces a `host:port` in a text, but no longer host or port that contains it. */
+function withAddress(text: string, from: string, to: string): string {
+  return text.replace(new RegExp(`(?<![\\w.-])${from.replace(/[.[\]]/g, '\\$&')}(?!\\d)`, 'g'), to);
+}
