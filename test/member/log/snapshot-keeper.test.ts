@@ -7,9 +7,11 @@ import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
-import { captureOf } from '../../harness/machine-driver.ts';
+import { captureOf, MachineDriver } from '../../harness/machine-driver.ts';
 import { from, testConfig } from '../../raft/harness/fixtures.ts';
 import { testContext } from '../test-context.ts';
+
+const never = (): Promise<never> => new Promise(() => {});
 
 const voters = initialMembership(['a', 'b', 'c']);
 
@@ -114,4 +116,45 @@ test('a follower waits with a snapshot that does not fit, and takes one that fit
   await expect.poll(() => raft.status().commitIndex).toBe(30);
   expect([acks(20), failures]).toEqual([[], []]);
   await keeper.close();
+});
+
+test.each([
+  ['one chunk during a wave of registrations', (keeper: SnapshotKeeper) => keeper.cost.changed('registered'), 1],
+  ['several chunks otherwise', (keeper: SnapshotKeeper) => keeper.cost.renewed(100), 4],
+])('in each turn of the event loop, a snapshot writes %s', async (_, addCost, expected) => {
+  const machine = new MachineDriver();
+  machine.openTerm(1, false);
+  for (let number = 0; number < 9; number++) machine.register(`service-${number}`, 'a');
+  const status = {
+    lastIndex: 0,
+    stableIndex: 10,
+    snapshotIndex: 0,
+    logStart: { index: 0 },
+    appliedIndex: 10,
+    progress: [],
+    membership: voters,
+  };
+  const raft = { status: () => status, standing: () => ({}), termAt: () => 1, membershipAt: () => voters };
+  const inTurns = [0];
+  const writer = {
+    async append() {
+      if (inTurns[0] === 0) setImmediate(() => inTurns.unshift(0));
+      inTurns[0] = (inTurns[0] ?? 0) + 1;
+    },
+    abort: async () => {},
+  };
+  const storage = Object.assign(memoryStorage(), { stageSnapshot: async () => writer, commitSnapshot: never });
+  const keeper = new SnapshotKeeper(
+    testContext({
+      settings: { snapshotChunkBytes: 100, snapshotEveryEntries: 50_000 },
+      facilities: { storage },
+      raft: raft as unknown as Raft,
+      state: machine.state,
+      wholeState: async () => machine.state,
+    }),
+  );
+  for (let count = 0; count < 10_000; count++) addCost(keeper);
+  keeper.takeIfDue();
+  await vi.waitFor(() => expect(inTurns.length).toBeGreaterThan(2), { timeout: 10_000 });
+  expect(Math.max(...inTurns)).toBe(expected);
 });
