@@ -181,6 +181,7 @@ export class CallReportStore implements CallReports {
   #put(key: string, given: GossipedCallReport): GossipedCallReport {
     const known = this.#all.get(key);
     if (given.failures > 0 && given.atMs > (known?.atMs ?? -1)) this.#periods.note(toStoredReport(given));
+    if (given.unsent && given.reportedMs > (known?.reportedMs ?? -1)) this.#periods.noteUnsent(toStoredReport(given));
     if (known) {
       for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
       return known;

@@ -29,7 +29,7 @@ class Periods {
   /** Adds a report to the latest period that it continues, or opens a period. */
   note(callReport: StoredCallReport, kind: PeriodKind): void {
     const { name, id, lease_id, caller, atMs, calls, failures, failure } = callReport;
-    const sinceMs = kind === 'some' ? atMs : callReport.sinceMs;
+    const sinceMs = kind === 'instance' || kind === 'service' ? callReport.sinceMs : atMs;
     const open = this.of(name).findLast(
       (each) =>
         each.caller.name === caller.name &&
@@ -75,7 +75,12 @@ class Periods {
 }
 
 export class FailingPeriods {
-  readonly #byKind = { instance: new Periods(), service: new Periods(), some: new Periods() } as const;
+  readonly #byKind = {
+    instance: new Periods(),
+    service: new Periods(),
+    some: new Periods(),
+    unsent: new Periods(),
+  } as const;
 
   of(service: string, kind: PeriodKind): readonly FailingPeriod[] {
     return this.#byKind[kind].of(service);
@@ -91,6 +96,10 @@ export class FailingPeriods {
     if (!hasMostlyFailed(callReport) || !(isClear || isRepeated(callReport))) return;
     this.#byKind.instance.note(callReport, 'instance');
     this.#byKind.service.note(callReport, 'service');
+  }
+
+  noteUnsent(callReport: StoredCallReport): void {
+    this.#byKind.unsent.note({ ...callReport, atMs: callReport.reportedMs }, 'unsent');
   }
 
   forgetBefore(atMs: number): void {

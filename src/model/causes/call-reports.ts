@@ -73,8 +73,9 @@ export interface StoredCallReport extends InstanceCalls {
  * - `instance`: most calls to one registration fail, at a steady rate.
  * - `service`: most calls to any one instance of the service fail.
  * - `some`: any calls to the service fail.
+ * - `unsent`: a shortage of the caller keeps it from sending calls to the service.
  */
-export type PeriodKind = 'instance' | 'service' | 'some';
+export type PeriodKind = 'instance' | 'service' | 'some' | 'unsent';
 
 /** Successive reports with failures, from the callers of one service. The counts are sums, and the rest is from the first. */
 export interface FailingPeriod

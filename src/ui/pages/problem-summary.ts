@@ -2,7 +2,8 @@ import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Problem } from '../../model/overview.ts';
 import {
   countClause,
-  failingCallsOf,
+  countFailing,
+  type EnvironmentVerdict,
   hasCount,
   namesEnvironment,
   serves,
@@ -53,8 +54,15 @@ export function breaksDependents(problem: Problem): boolean {
 export function impactOf(problem: Problem): { readonly broken: readonly string[]; readonly atRisk: readonly string[] } {
   const { service, dependents, instances } = problem;
   const verdict = verdictOfProblem(problem);
-  const callers = failingCallsOf(verdict).flatMap((each) => each.callers);
+  const callersOf = (each: EnvironmentVerdict) => each.failing_calls?.callers ?? [];
+  const all = verdictsOf(verdict);
+  // A caller goes around a failing instance while it finds another one.
+  const stuck = all.filter((each) => countFailing(each) === each.serving).flatMap(callersOf);
   const isOut = breaksDependents(problem) && (!serves(verdict) || instances === 0);
-  const broken = [...new Set([...(isOut ? dependents : []), ...callers])].filter((name) => name !== service);
-  return { broken, atRisk: dependents.filter((name) => !broken.includes(name)) };
+  const others = (names: readonly string[]) => [...new Set(names)].filter((name) => name !== service);
+  const broken = others([...(isOut ? dependents : []), ...stuck]);
+  return {
+    broken,
+    atRisk: others([...dependents, ...all.flatMap(callersOf)]).filter((name) => !broken.includes(name)),
+  };
 }

@@ -15,7 +15,7 @@ import {
   sumOf,
   withRole,
 } from '../verdict/call-texts.ts';
-import { append, type CallFinding, type CallFindings, callerKeyOf, lastPeriodOf } from '../verdict/calls.ts';
+import { append, beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
 import { counted, listOf, timeOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
@@ -69,24 +69,30 @@ function factsOfAlarm({ service, verdict, catalog }: Scene, own: readonly CallFi
 }
 
 /** States the callers of the service that are at fault themselves. */
-function factsOfCallers({ service, catalog }: Scene, own: readonly CallFinding[], findings: CallFindings): FoundFact[] {
+function factsOfCallers(
+  { service, catalog, calls }: Scene,
+  own: readonly CallFinding[],
+  findings: CallFindings,
+): FoundFact[] {
   const excused = withRole(own, 'excused');
   const keys = new Set(excused.map(callerKeyOf));
   const cutOff = callersOf(excused)
     .flatMap((name) => withRole(findings.get(name) ?? [], 'cut_off'))
     .filter((each) => keys.has(callerKeyOf(each)));
+  const cutOffMs = cutOff.reduce((first, { sinceMs }) => Math.min(first, sinceMs), Number.POSITIVE_INFINITY);
   const unsent = withRole(own, 'unsent').filter(({ caller }) => caller.name !== service);
-  const factsOf = (all: StoredCallReport[], seen: FoundFact['seen'], sentences: string[]): FoundFact[] => {
-    const atMs = all.reduce(
-      (first, each) => Math.min(first, seen === 'calls' ? each.sinceMs : each.reportedMs),
-      Infinity,
-    );
+  const factsOf = (
+    all: StoredCallReport[],
+    seen: FoundFact['seen'],
+    atMs: number,
+    sentences: string[],
+  ): FoundFact[] => {
     const callers = callersOf(all).slice(0, maxNames);
     return all.length > 0 ? [{ kind: 'calls', seen, subject: service, callers, atMs, text: sentences.join(' ') }] : [];
   };
   return [
-    ...factsOf(cutOff, 'calls', sentencesOnCallers(catalog, cutOff, [])),
-    ...factsOf(unsent, 'unsent_calls', sentencesOnCallers(catalog, [], unsent)),
+    ...factsOf(cutOff, 'calls', cutOffMs, sentencesOnCallers(catalog, cutOff, [])),
+    ...factsOf(unsent, 'unsent_calls', beginningOf(calls, unsent, 'unsent'), sentencesOnCallers(catalog, [], unsent)),
   ];
 }
 
@@ -103,9 +109,7 @@ function factOfSomeCalls(
   all: readonly StoredCallReport[],
   nameCalled: (some: readonly StoredCallReport[]) => string,
 ): FoundFact {
-  const beginningOf = (each: StoredCallReport) => (calls && lastPeriodOf(calls.callReports, each)) ?? each;
-  const oneOfEach = new Map(all.map((each) => [each.caller.name, each])).values();
-  const atMs = Math.min(...Array.from(oneOfEach, (each) => beginningOf(each).sinceMs));
+  const atMs = beginningOf(calls, all, 'some');
   const text = `Some calls have been failing since ${timeOf(atMs)}: ${callsClauseOf(all, ` to ${nameCalled(all)}`)}.`;
   return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text, ...aboutCalls(all) };
 }
@@ -169,7 +173,7 @@ function byCalled(all: readonly StoredCallReport[]): Map<string, StoredCallRepor
 }
 
 /** The calls to some instances do not stand for all calls to a service. */
-export function nameOfCalled(
+function nameOfCalled(
   { catalog }: Pick<CallRecords, 'catalog'>,
   called: string,
   some: readonly StoredCallReport[],

@@ -5,6 +5,7 @@ import type { Observation } from '../../model/causes/service-facts.ts';
 import { addressOf } from '../../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { assumedEnvironment } from '../../model/records.ts';
 import { namedEnvironmentOf } from '../../model/verdict.ts';
 import { isRemoval } from '../../roster/observations.ts';
@@ -31,7 +32,8 @@ interface Change {
 export function beginningsOf(facts: readonly FoundFact[]): number[] {
   return facts.flatMap(({ kind, seen, atMs, losses = [] }) => {
     if (seen === 'calls' || seen === 'some_calls' || seen === 'unsent_calls') return atMs ?? [];
-    const failures = kind === 'restart' ? [] : losses.filter((loss) => isFailureKind(loss.kind) && loss.event);
+    const failures =
+      kind === 'restart' ? [] : losses.filter((loss) => isFailureKind(loss.kind) && loss.event && !loss.isStart);
     return failures.length > 0 ? failures.reduce((first, loss) => Math.min(first, earliestMsOf(loss)), Infinity) : [];
   });
 }
@@ -112,26 +114,51 @@ export function* findingEndedOutage(
 /** Returns the changes that concern the environment of the scene, oldest first. Releases have their own search. */
 function* readingChanges({ allEvents, covers }: Scene): Sliced<Change[]> {
   const changes: Change[] = [];
-  /** The latest removal with each id, at each address, and of a cleanly stopped instance in each environment. */
-  const removals = new Map<string, RegistryEvent>();
+  const removals = new Removals();
   for (const event of allEvents) {
     if (slice.isOver(longStep / 4)) yield;
-    const { registration } = event.instance;
-    const address = addressOf(registration);
-    const [id, place] = [`id ${registration.id}`, `in ${environmentOf(event.instance)}`];
-    const keys = address ? [id, `at ${address}`] : [id];
-    if (isRemoval(event))
-      for (const key of kindOfChange(event) === 'stop' ? [...keys, place] : keys) removals.set(key, event);
-    const removal = [...keys, place]
-      .map((key) => removals.get(key))
-      .find((each) => each && event.atMs - each.atMs <= shortlyMs);
-    const change = changeOf(event, event.previous ?? removal?.instance);
+    if (isRemoval(event)) removals.add(event);
+    const change = changeOf(event, event.previous ?? removals.takeFor(event));
     const environments = [event.instance, change?.replaced ?? event.instance].map(
       (each) => each.registration.metadata.environment,
     );
     if (change && environments.some(covers)) changes.push(change);
   }
   return changes;
+}
+
+/** The removed instances that have no successor yet. */
+class Removals {
+  /** The key is an id, an address, or the environment of the clean stops. */
+  readonly #byKey = new Map<string, RegistryEvent[]>();
+  readonly #taken = new Set<RegistryEvent>();
+
+  add(removal: RegistryEvent): void {
+    for (const key of keysOf(removal, kindOfChange(removal) === 'stop')) append(this.#byKey, key, removal);
+  }
+
+  /** Returns the instance that a registration replaces: one with its id, or else its address, or else any stopped one. */
+  takeFor(registration: RegistryEvent): Instance | undefined {
+    for (const key of keysOf(registration, true)) {
+      const removals = this.#byKey.get(key) ?? [];
+      for (let removal = removals.pop(); removal; removal = removals.pop()) {
+        if (this.#taken.has(removal) || registration.atMs - removal.atMs > shortlyMs) continue;
+        this.#taken.add(removal);
+        return removal.instance;
+      }
+    }
+    return undefined;
+  }
+}
+
+function keysOf({ instance }: RegistryEvent, hasEnvironment: boolean): string[] {
+  const address = addressOf(instance.registration);
+  const keys = [
+    `id ${instance.registration.id}`,
+    address && `at ${address}`,
+    hasEnvironment && `in ${environmentOf(instance)}`,
+  ];
+  return keys.flatMap((key) => key || []);
 }
 
 function changeOf(event: RegistryEvent, replaced: Instance | undefined): Change | undefined {
@@ -142,10 +169,11 @@ function changeOf(event: RegistryEvent, replaced: Instance | undefined): Change 
   const [from, to] = [environmentOf(replaced), environmentOf(instance)];
   if (from !== to) return { seen: 'move', event, replaced, words: `moved from ${from} to ${to}` };
   if (replaced.registration.version !== instance.registration.version) return undefined;
+  const same = statedVersion(instance.registration.version) ? ' with the same version' : '';
   if (replaced.leaseId !== instance.leaseId)
-    return { seen: 'new_registration', event, replaced, words: 'registered anew with the same version' };
+    return { seen: 'new_registration', event, replaced, words: `registered anew${same}` };
   if (isInRestart(previous) && !isInRestart(instance))
-    return { seen: 'safe_restart', event, words: 'returned from the drain of a restart' };
+    return { seen: 'safe_restart', event, words: 'left the drain of a restart' };
   const fields = changedFieldsOf(event);
   return fields.length > 0 ? { seen: 'update', event, words: `got a change of the ${listOf(fields)}` } : undefined;
 }

@@ -33,7 +33,7 @@ interface Step {
 
 type Run = Pick<FailingPeriod, 'caller' | 'id' | 'lease_id' | 'sinceMs'>;
 
-export const isSameCaller = ({ caller: one }: Run, { caller: other }: Run): boolean =>
+const isSameCaller = ({ caller: one }: Run, { caller: other }: Run): boolean =>
   one.name === other.name && one.environment === other.environment;
 
 /** The past of the current call reports about one service. */

@@ -14,7 +14,7 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
-import { append, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
+import { append, beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
 
 const maxSentences = 3;
 export const maxNames = 20;
@@ -76,7 +76,7 @@ export function* describingCalls(
   ];
   const past = new CallPast(records, service, incoming);
   // The time belongs to the calls to the service if there are any, and else to its own calls.
-  const ownMs = [...cutOff.map(({ sinceMs }) => sinceMs), ...short.map(({ reportedMs }) => reportedMs)];
+  const ownMs = [...cutOff.map(({ sinceMs }) => sinceMs), beginningOf(records.calls, short, 'unsent')];
   const sinceMs =
     incoming.length > 0 ? yield* past.findingBeginning() : ownMs.reduce((one, other) => Math.min(one, other));
   const instances = distinct(failing).slice(0, maxNames);
@@ -142,7 +142,9 @@ export function sharedHostOf(
   const failing = findings.filter((each) => each.role === role);
   const [{ host, callReport } = { host: undefined, callReport: undefined }] = failing;
   if (!host || failing.some((each) => each.host !== host)) return undefined;
-  const others = distinct(host.services).filter((name) => name !== callReport.name);
+  const others = host.services.has(callReport.name)
+    ? distinct(host.services).filter((name) => name !== callReport.name)
+    : [];
   const isOne = failing.every((each) => each.callReport.id === callReport.id);
   if (isOne && others.length === 0) return undefined;
   const too = others.length > 0 ? `, where calls to ${listOf(others)} fail too` : '';

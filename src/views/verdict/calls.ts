@@ -9,6 +9,7 @@ import {
   isAlarming,
   isLasting,
   leastFailures,
+  type PeriodKind,
   type StoredCallReport,
 } from '../../model/causes/call-reports.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
@@ -48,7 +49,7 @@ export interface CallFinding {
     | 'suffers_some'
     | 'unsent'
     | 'short';
-  /** The host of a failing instance, with the failing instances of all services there. */
+  /** The host of a failing instance. */
   readonly host?: FailingHost | undefined;
   readonly environment: Environment | undefined;
   readonly callReport: StoredCallReport;
@@ -57,6 +58,7 @@ export interface CallFinding {
 export interface FailingHost {
   /** The name of its node, or else its address. */
   readonly name: string;
+  /** The services that fail their callers only on this host, and whose own calls raise no alarm. */
   readonly services: Set<string>;
 }
 
@@ -200,7 +202,7 @@ function* addingLasting(
       if (slice.isOver()) yield;
       const { name, caller, failures } = callReport;
       if (failures === 0 || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
-      const period = lastPeriodOf(callReports, callReport);
+      const period = lastPeriodOf(callReports, callReport, 'some');
       if (!period || !isLasting(period, nowMs)) continue;
       append(findings, name, { role: 'fails_some', callReport, environment });
       if (catalog.has(caller.name) && caller.name !== name)
@@ -213,11 +215,28 @@ function* addingLasting(
   }
 }
 
-/** Returns the latest period in which any calls from the service of the caller to the called service have failed. */
-export function lastPeriodOf(callReports: CallReports, { name, caller }: StoredCallReport): FailingPeriod | undefined {
+/** Returns the latest period of a kind that the service of the caller had at the called service. */
+function lastPeriodOf(
+  callReports: CallReports,
+  { name, caller }: StoredCallReport,
+  kind: PeriodKind,
+): FailingPeriod | undefined {
   return callReports
-    .periodsOf(name, 'some')
+    .periodsOf(name, kind)
     .findLast((each) => each.caller.name === caller.name && each.caller.environment === caller.environment);
+}
+
+/** Returns since when calls like those of the reports have failed in part, or could not be sent. */
+export function beginningOf(
+  calls: CallEvidence | undefined,
+  all: readonly StoredCallReport[],
+  kind: 'some' | 'unsent',
+): number {
+  const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}`, each]));
+  let firstMs = Number.POSITIVE_INFINITY;
+  for (const each of oneOfEach.values())
+    firstMs = Math.min(firstMs, (calls && lastPeriodOf(calls.callReports, each, kind))?.sinceMs ?? each.reportedMs);
+  return firstMs;
 }
 
 /** The error of the caller's own system is proof, so a shortage needs no second report. */
@@ -250,9 +269,11 @@ function* addingHosts(findings: Map<string, CallFinding[]>, catalog: ReadonlyCat
       if (name === undefined) continue;
       const host = hosts.get(name) ?? { name, services: new Set() };
       hosts.set(name, host);
-      host.services.add(service);
       all[at] = { ...finding, host };
     }
+    const [only, ...further] = new Set(names.values());
+    if (only && further.length === 0 && !all.some(({ role }) => role === 'suffers'))
+      hosts.get(only)?.services.add(service);
   }
 }
 

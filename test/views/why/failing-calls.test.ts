@@ -44,6 +44,11 @@ describe("one caller's failures", () => {
     ]);
   });
 
+  test('break no caller while it finds another instance', () => {
+    world.call({ edge: { 'pay-1': got500, 'pay-2': {} } });
+    expect(readsOf(world).overview.problems.map(impactOf)).toEqual([{ broken: [], atRisk: ['shop', 'edge'] }]);
+  });
+
   test.each([
     [20, true],
     [14, undefined],
@@ -53,7 +58,8 @@ describe("one caller's failures", () => {
   });
 
   test('point to the caller if it could not send its calls', async () => {
-    world.call({ shop: { 'pay-1': { calls: 0, unsent: 30, shortage: 'descriptors' } } }, 1);
+    const since = world.call({ shop: { 'pay-1': { calls: 0, unsent: 30, shortage: 'descriptors' } } }, 3);
+    expect((await why('shop')).began_at).toBe(since);
     const text = 'The caller shop-1 at 10.0.0.7 has run out of file descriptors, and could not send 30 calls to pay.';
     expect(readsOf(world).overview.problems.map(({ service }) => service)).toEqual(['shop']);
     for (const service of ['shop', 'pay']) expect((await why(service)).summary).toContain(text);
@@ -201,6 +207,13 @@ describe('a change just before the trouble', () => {
     expect(await why('pay')).not.toHaveProperty('cause');
   });
 
+  test('does not take an added instance for a restarted one', async () => {
+    restart(2, { id: 'pay-20', host: '10.0.2.2' });
+    world.start('pay/pay-3', { host: '10.0.1.3' });
+    world.call({ shop: { 'pay-1': got500 } });
+    expect(await factsOf('pay', 'new_registration')).toMatchObject([{ instances: ['pay-20'] }]);
+  });
+
   test('is stated if it is a release of the caller', async () => {
     world.start('shop/shop-1', { version: '2.0.0' });
     world.call(payFails);
@@ -267,8 +280,13 @@ describe('the host of failing instances', () => {
     expect(await factsOf('tax', 'calls')).toMatchObject([{ host: '10.0.1.1' }]);
   });
 
-  test('is not named if they are on different hosts', () => {
-    world.call(payFails);
+  test.each<[string, Traffic]>([
+    ['they are on different hosts', payFails],
+    ['the other service fails on other hosts too', { ...payFails, edge: { 'tax-1': got500 } }],
+    ['one service passes on the failures of the other', { edge: { 'tax-1': got500 }, tax: { 'pay-1': got500 } }],
+  ])('is not named if %s', (_, traffic) => {
+    world.start('tax/tax-1', { host: '10.0.1.1' });
+    world.call(traffic);
     expect(status()).not.toContain('host');
   });
 });

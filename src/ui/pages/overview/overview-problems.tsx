@@ -18,7 +18,7 @@ import { isElecting } from '../../parts/cluster/election.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
-import { markedSteps, type ServingStep } from '../../parts/marked-steps.ts';
+import type { ServingStep } from '../../parts/marked-steps.ts';
 import { Links } from '../../parts/short-name.tsx';
 import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
@@ -297,7 +297,7 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
 function Impact({ problem }: { readonly problem: Problem }) {
   const { dependents, dependents_total: total } = problem;
   const { broken, atRisk } = impactOf(problem);
-  if (total === 0 && broken.length === 0) return <>No other service needs it.</>;
+  if (total + broken.length + atRisk.length === 0) return <>No other service needs it.</>;
   const others = total - dependents.length;
   return (
     <>
@@ -345,11 +345,8 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 
 /** Plots how many instances served in the last 30 minutes. Only the part since the problem began is coloured. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
-  const { up_history, since, verdict } = problem;
-  const history = markedSteps(
-    up_history.map(({ at, up }) => ({ atMs: Date.parse(at), serving: up })),
-    verdict,
-  );
+  const { up_history, since } = problem;
+  const history = up_history.map(({ at, up }) => ({ atMs: Date.parse(at), serving: up }));
   const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
   const width = 112;
   const height = 16;

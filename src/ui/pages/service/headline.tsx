@@ -28,7 +28,8 @@ export function Headline({ summary, problem, graph }: HeadlineProps) {
       <span class="short">{capitalised(countsOf(summary))}</span>.{' '}
       {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
       {versionsText(summary.versions.filter(statedVersion))}
-      {dependents > 0 ? `Needed by ${counted(dependents, 'service')}.` : 'Not needed by other services.'}
+      {dependents > 0 && `Needed by ${counted(dependents, 'service')}.`}
+      {dependents === 0 && !verdict.failing_calls && 'Not needed by other services.'}
     </PageTitle>
   );
 }
