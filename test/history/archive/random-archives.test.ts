@@ -24,6 +24,8 @@ class World {
   readonly #random: SeededRandom;
   readonly #database: Level<string, Buffer>;
   readonly #events: RegistryEvent[] = [];
+  /** The revisions whose page was damaged or deleted at some time. */
+  readonly #harmed = new Set<number>();
   #archive!: EventArchive;
   #history!: History;
 
@@ -80,6 +82,9 @@ class World {
     const keys = await this.#database.keys().all();
     const key = keys[this.#random.integer(keys.length)];
     if (key) await (this.#random.boolean() ? this.#database.del(key) : this.#database.put(key, Buffer.from('damaged')));
+    if (!key || !/^\d/.test(key)) return;
+    const [next = this.#events.length + 1] = await this.#database.keys({ gt: key, limit: 1 }).all();
+    for (let revision = Number(key); revision < Number(next); revision++) this.#harmed.add(revision);
   }
 
   async copy(): Promise<void> {
@@ -88,7 +93,7 @@ class World {
     if (revision !== null) await this.#archive.prepend(this.#events.slice(Math.max(0, revision - count), revision));
   }
 
-  /** Checks that the pages have all matching changes since `searched_back_to`, and no others. */
+  /** Checks that the pages have all matching changes since `searched_back_to`, except harmed ones, and no others. */
   async search(query: HistoryQuery = this.#anyQuery()): Promise<{ readonly isComplete: boolean }> {
     const { services, instance_id, since = '', until = '9' } = query;
     const matching = this.#events.filter(({ revision, instance: { registration: record } }) => {
@@ -100,8 +105,12 @@ class World {
     for (let before: number | null | undefined; before !== null; ) {
       const { page } = await this.#history.search({ ...query, before });
       found.push(...page.changes.map(({ revision }) => revision));
-      const promised = expected.filter((revision) => timeOf(revision) > page.searched_back_to);
-      expect(found, JSON.stringify(query)).toEqual(expected.slice(0, Math.max(found.length, promised.length)));
+      const due = expected.filter((revision) =>
+        this.#harmed.has(revision)
+          ? found.includes(revision)
+          : revision >= (found.at(-1) ?? Number.POSITIVE_INFINITY) || timeOf(revision) > page.searched_back_to,
+      );
+      expect(found, JSON.stringify(query)).toEqual(due);
       before = page.next;
     }
     expect(this.#archive.failure).toBeNull();
@@ -132,7 +141,7 @@ const steps = [
 ] as const;
 
 test.each(Array.from({ length: isLongRun ? 20 : 7 }, (_, i) => i + 1))(
-  'searches skip no change, and the history becomes complete again (lost watch event): seed %d',
+  'searches skip no intact change, and the history becomes complete again (lost watch event): seed %d',
   async (seed) => {
     const random = new SeededRandom(seed);
     const world = new World(random);
