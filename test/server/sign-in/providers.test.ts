@@ -109,6 +109,7 @@ describe('the forms of Keycloak', () => {
 
 describe('the forms of Entra ID', () => {
   const person = { preferred_username: 'a@example.com', roles: ['team-billing'] };
+  const mcpUrl = 'https://manifest.acme.example/mcp';
 
   it('get their rights with the recipe, which allows only the MCP client that it names', async () => {
     const { provider, url, identify } = await setUp(recipeFor('Entra ID'));
@@ -116,6 +117,25 @@ describe('the forms of Entra ID', () => {
     expect(await identify({ idToken: person })).toMatchObject(rights);
     expect(await whoAmI(url, await provider.sign({ ...person, azp: 'MCP_CLIENT_ID' }))).toMatchObject(rights);
     expect(await whoAmI(url, await provider.sign({ ...person, azp: 'other' }))).toMatchObject({ status: 403 });
+  });
+
+  it("let MCP clients request the scope of the registry's API", async () => {
+    const { url } = await setUp(recipeFor('Entra ID'));
+    const metadata = await (await fetch(`${url}/.well-known/oauth-protected-resource/mcp`)).json();
+    expect(metadata).toMatchObject({ scopes_supported: ['openid', 'profile', `${mcpUrl}/access`] });
+  });
+
+  it('get their rights with access tokens of version 1, also beside the rule for the web UI', async () => {
+    const recipe = /#### Access tokens of version 1\n.*?```yaml\n(.*?)```/s.exec(
+      readFileSync('docs/sign-in.md', 'utf8'),
+    );
+    const [first = {}] = recipeFor('Entra ID');
+    const { provider, url, identify } = await setUp([first, ...parse(recipe?.[1] ?? '')['jwt-issuers']]);
+    const rights = { name: 'a@example.com', write: ['billing'] };
+    const token = (appid: string) => provider.sign({ aud: mcpUrl, appid, upn: 'a@example.com', roles: person.roles });
+    expect(await identify({ idToken: person })).toMatchObject(rights);
+    expect(await whoAmI(url, await token('MCP_CLIENT_ID'))).toMatchObject(rights);
+    expect(await whoAmI(url, await token('other'))).toMatchObject({ status: 403 });
   });
 
   it('are refused with their real cause: another client, or a group overage', async () => {
