@@ -33,6 +33,8 @@ export type Input = { readonly atMs: number } & (
       readonly hasServed: boolean;
       /** The time of its last heartbeat. It is absent if the instance sends none, and below `serversLevel`. */
       readonly heartbeatMs?: number | undefined;
+      /** Whether it is one of the workers of a server, which all drain together. */
+      readonly isWorker?: boolean | undefined;
     }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
   | { readonly type: 'eviction'; readonly seen: InstanceObservation }
@@ -62,7 +64,8 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
       return arrive(roster, input, hasTwin, isRefined);
     case 'absence':
       if (input.hasServed) leave(roster, input, hasTwin, isRefined);
-      else follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen);
+      else if (!dropDeadWorker(roster, input))
+        follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
       break;
@@ -149,6 +152,21 @@ function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, ha
   if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs || !hasTwin(roster, seen)) return false;
   roster.notes.delete(drained.id);
   roster.open(vacancyAfter(undefined, drained));
+  return true;
+}
+
+/**
+ * Rule 2: a safe restart also drains a killed worker that still seemed to serve. That worker does not return, because its
+ * successor is the surplus. A returned worker may have closed its vacancy, and left another one of the site.
+ */
+function dropDeadWorker(roster: Roster, { seen, heartbeatMs, isWorker }: Absence): boolean {
+  if (!isWorker || heartbeatMs === undefined || seen.fate !== 'unhealthy') return false;
+  const vacancy = roster.vacancies.own(seen);
+  if (vacancy?.of.drain !== 'restart' || (roster.surplus.at(-1) ?? 0) <= seen.atMs) return false;
+  // A worker whose checks fail is still alive.
+  if (heartbeatMs > vacancy.of.atMs) return false;
+  roster.surplus.pop();
+  roster.close(vacancy);
   return true;
 }
 
