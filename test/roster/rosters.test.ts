@@ -184,3 +184,37 @@ test('a safe restart soon after a scale-out does not hide a later crash', () => 
   stage.crash('web/b');
   expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2, served_before: 3 });
 });
+
+/** The instance `a` is killed, and `c` takes its address. Somebody drains `b` before the silence of `a` is noticed. */
+function drainBesideDeadId() {
+  run('ab');
+  stage.start('web/c', { host: 'host-a' });
+  stage.wait(2, 'web/a');
+  stage.drain('web/b');
+  stage.wait(2, 'web/a');
+  stage.lapse('web/a');
+}
+
+test('a dead id beside its successor raises no alarm, although a drain has come before its silence was noticed', () => {
+  drainBesideDeadId();
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ fate: 'drained' }] });
+  stage.drain('web/b', false);
+  expect(stage.verdict()).toMatchObject({ state: 'up', serving: 2 });
+  expect(stage.verdict().vacancies).toBeUndefined();
+});
+
+test('level 13 gives the vacancy to the dead id, as the members of 0.6.0 do', () => {
+  stage = new Stage({}, undefined, 13);
+  drainBesideDeadId();
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', vacancies: [{ fate: 'unhealthy' }] });
+});
+
+test('a peer behind a load balancer raises the alarm if it falls silent after the drain of a replaced instance', () => {
+  for (const id of 'ab') stage.start(`web/${id}`, { host: 'balancer' });
+  stage.wait(day);
+  stage.start('web/c', { host: 'balancer' });
+  stage.drain('web/b');
+  stage.wait(2);
+  stage.lapse('web/a');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'a' } });
+});
