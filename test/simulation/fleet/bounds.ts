@@ -101,6 +101,14 @@ export function tracesAt({ outages }: Truth, place: Place, atMs: number): SpellK
   return place.since(fromMs).map(({ kind }) => kind);
 }
 
+/** Returns whether one of these has happened to a place, or to one of its workers, so that it may show at a time or later. */
+export function hasBefallen(truth: Truth, place: Place, kinds: readonly SpellKind[], atMs: number): boolean {
+  const hasLostWorker = place.workerLostMs >= atMs - ttl.remove_after * 1_000 - reportMs;
+  return [...tracesAt(truth, place, atMs), ...(hasLostWorker ? (['killed'] as const) : [])].some((kind) =>
+    kinds.includes(kind),
+  );
+}
+
 /** A place is `changing` while the registry may rightly take it for serving or for not serving. */
 export type Standing = 'serves' | 'out' | 'changing';
 

@@ -55,6 +55,8 @@ export interface Service {
   readonly needs: string | undefined;
   /** The label of a service that its processes call by name. While all those calls fail, they answer 502, and pass their probes. */
   readonly calls: string | undefined;
+  /** Whether it declares the service that it calls as a dependency. It is `declares=yes` in the text. */
+  readonly declaresCalls: boolean;
   /** The pause between those calls, which is `every=` in the text. */
   readonly callEveryMs: number;
 }
@@ -146,6 +148,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     uses: options.uses,
     needs: options.needs,
     calls: options.calls,
+    declaresCalls: options.declares === 'yes',
     callEveryMs: Number(options.every ?? 1) * 1_000,
   };
 }

@@ -3,10 +3,11 @@
 import { reconnectMs, tracesAt } from './bounds.ts';
 import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
-import { deaths, type Period, type Place, type Witness } from './truth.ts';
+import { SeenCalls } from './seen-calls.ts';
+import { deaths, type Period, type Place, silences, type Witness } from './truth.ts';
 
 /** An alarm must begin within the first time after the first failed call, and end within the second after the repair. */
-const raisedMs = 30_000;
+export const raisedMs = 30_000;
 const endedMs = 60_000;
 
 /** A caller of the fleet tries each instance within this time, unless it calls seldom. */
@@ -30,7 +31,7 @@ export class Hearing {
 
   /** Returns the places whose hidden fault the registry must know from one of these witnesses. */
   failing(witnesses = this.#witnesses): Place[] {
-    const heard = witnesses.filter((each) => this.#isHeard(each) && !this.maySeemCutOff(each));
+    const heard = witnesses.filter((each) => this.isHeard(each) && !this.maySeemCutOff(each));
     const isReported = (place: Place, dueMs: number) =>
       place.hiddenFaults.some((each) => each.share === undefined && this.#hasLasted(each, dueMs)) &&
       this.isSteady(place, dueMs);
@@ -44,13 +45,43 @@ export class Hearing {
     );
     if (!this.places.some((place) => this.isSteady(place))) return [];
     return this.#witnesses.filter(
-      (each) => !each.place && this.#isHeard(each) && due.some(({ host }) => host === each.host),
+      (each) => !each.place && this.isHeard(each) && due.some(({ host }) => host === each.host),
     );
   }
 
   /** Whether the registry has had no reason to keep calls away from the place. */
   isSteady(place: Place, fromMs = this.#dueMsOf()): boolean {
     return tracesAt(this.#fleet.truth, place, fromMs).length === 0;
+  }
+
+  /** Whether the witness has run, and has reached the members, for long enough. */
+  isHeard(witness: Witness, dueMs = this.#dueMsOf(witness)): boolean {
+    return witness.sinceMs < dueMs && this.#gapsOf(witness).every(({ untilMs }) => untilMs + reconnectMs < dueMs);
+  }
+
+  /**
+   * Returns since when the registry must have heard that all calls of these callers to one of these places fail, whatever
+   * has restarted since. It is infinite if that is not certain.
+   */
+  outageSinceMs(places: readonly Place[], callers?: readonly string[]): number {
+    const { truth } = this.#fleet;
+    const witnesses = truth.witnesses.filter(({ name }) => callers?.includes(name) ?? true);
+    const gaps = [
+      ...witnesses.flatMap((each) => this.#gapsOf(each)),
+      ...places.flatMap((each) => each.since(0, silences)),
+    ];
+    const heardMs = Math.max(0, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
+    const sinceMsAt = (place: Place) => {
+      const failsMs = new SeenCalls(truth, [place], callers).allFailSinceMs();
+      // The calls to a process that has died are no outage of calls.
+      const faultMs = Math.min(
+        ...[...place.hiddenFaults, ...witnesses.flatMap(({ host }) => truth.faultsOf(host, place.service, failsMs))]
+          .filter(({ untilMs }) => untilMs > failsMs + raisedMs)
+          .map(({ fromMs }) => fromMs),
+      );
+      return Math.max(failsMs, faultMs, heardMs);
+    };
+    return Math.min(...places.map(sinceMsAt));
   }
 
   mayBeReported(places = this.places): boolean {
@@ -95,12 +126,8 @@ export class Hearing {
     return everyMs > roundMs ? seldomRounds * everyMs * this.places.length : 0;
   }
 
-  /** Whether the witness has run, and has reached the members, for long enough. */
-  #isHeard(witness: Witness): boolean {
-    const { sinceMs, cuts, place } = witness;
-    const dueMs = this.#dueMsOf(witness);
-    const gaps = [...cuts, ...this.#fleet.truth.outages, ...(place?.since(0, ['hung']) ?? [])];
-    return sinceMs < dueMs && gaps.every(({ untilMs }) => untilMs + reconnectMs < dueMs);
+  #gapsOf({ cuts, place }: Witness): Period[] {
+    return [...cuts, ...this.#fleet.truth.outages, ...(place?.since(0, ['hung']) ?? [])];
   }
 
   #hasLasted({ fromMs, untilMs }: Period, dueMs: number): boolean {

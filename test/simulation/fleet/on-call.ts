@@ -5,7 +5,9 @@ import { noticedUntilMs } from './bounds.ts';
 import { CapacityMeter } from './capacity.ts';
 import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
+import { CallsClaimed } from './promises/calls-claimed.ts';
 import { CauseTrue } from './promises/cause-true.ts';
+import { FactsTrue } from './promises/facts-true.ts';
 import { TroubleReported } from './promises/trouble-reported.ts';
 import { WhyComplete } from './promises/why-complete.ts';
 import { WitnessesHeard } from './promises/witnesses-heard.ts';
@@ -20,6 +22,8 @@ interface Watched {
   readonly trouble: TroubleReported | null;
   readonly cause: CauseTrue | null;
   readonly calls: WitnessesHeard;
+  readonly claims: CallsClaimed;
+  readonly facts: FactsTrue;
   readonly why: WhyComplete;
   /** The story repeats the reports only when this header of them changes. */
   header: string;
@@ -39,6 +43,8 @@ export class OnCall {
       trouble: promises.includes(4) ? new TroubleReported(fleet, service) : null,
       cause: promises.includes(5) ? new CauseTrue(fleet, service) : null,
       calls: new WitnessesHeard(fleet, service),
+      claims: new CallsClaimed(fleet, service),
+      facts: new FactsTrue(fleet, service),
       why: new WhyComplete(fleet, service),
       header: '',
     }));
@@ -73,7 +79,7 @@ export class OnCall {
 
   async #lookAt(watched: Watched, member: Member, look: number): Promise<void> {
     const { story, truth } = this.#fleet;
-    const { service, meter, trouble, cause, calls, why } = watched;
+    const { service, meter, trouble, cause, calls, claims, facts, why } = watched;
     const reports = await readReports(member, service);
     const capacity = meter.measure();
     const breaches = story.breaches.length;
@@ -82,12 +88,16 @@ export class OnCall {
       trouble?.judge(look, capacity, reports);
       cause?.judge(capacity, reports);
       if (trouble) calls.judgeAlarm(reports);
+      if (trouble) claims.judgeMention(reports);
       if (cause) calls.judgeCause(reports);
+      if (cause) claims.judgeClaims(reports);
+      if (cause) facts.judge(reports);
     }
-    const facts = truthText(capacity.places);
-    const header = [facts, reports.verdict?.state, reports.verdict?.serving, reports.why.cause].join();
+    const real = truthText(capacity.places);
+    const hasSomeFailures = reports.why.current_facts?.some(({ seen }) => seen === 'some_calls') ?? false;
+    const header = [real, reports.verdict?.state, reports.verdict?.serving, reports.why.cause, hasSomeFailures].join();
     if (header !== watched.header || story.breaches.length > breaches)
-      story.tell(`${service.label}: ${facts}\n${reportsText(reports)}`);
+      story.tell(`${service.label}: ${real}\n${reportsText(reports)}`);
     watched.header = header;
   }
 }

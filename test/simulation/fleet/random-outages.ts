@@ -25,7 +25,7 @@ export function randomOutage(random: SimulatedRandom): string {
   const beganSecond = 40 + random.integer(20);
   const change = random.pick([
     `deploy pay ${ofPay} every=${random.pick([0, 5])}`,
-    `roll-out pay ${ofPay} wait=130`,
+    `roll-out pay ${ofPay} wait=170`,
     `restart pay ${some()}`,
     'deploy shop h1',
     'add pay h1',
@@ -33,14 +33,15 @@ export function randomOutage(random: SimulatedRandom): string {
   const changeSecond = beganSecond + random.pick([3, 15, 35, 50]) + random.integer(10);
   const hasChange = random.chance(0.75);
   const isLong = hasChange && change.startsWith('roll-out');
+  const calls = `calls=pay${random.pick(['', ' declares=yes', ' declares=yes'])}`;
   return inOrder([
     `fleet members=1 hosts=4${random.pick(['', ' witnesses=desk'])}`,
-    `service shop health=${random.pick(healths)} on=h1 calls=pay`,
-    ...(random.chance(0.6) ? ['service admin health=heartbeats on=h2 calls=pay'] : []),
+    `service shop health=${random.pick(healths)} on=h1 ${calls}`,
+    ...(random.chance(0.6) ? [`service admin health=heartbeats on=h2 ${calls}`] : []),
     `service pay health=${health} on=${ofPay} min_up=${ofPay.length - 1} uses=${uses}${ids}`,
     ...(uses === 'db' ? [`service db health=${random.pick(healths)} on=h4`] : []),
     `${beganSecond}s ${trouble}${trouble.startsWith('restart') ? '' : random.pick(['', '', '', ' for=70'])}`,
     ...(hasChange ? [`${changeSecond}s ${change}`] : []),
-    `${changeSecond + (isLong ? 135 : 65)}s end`,
+    `${changeSecond + (isLong ? 175 : 65)}s end`,
   ]).join('\n');
 }

@@ -13,8 +13,8 @@ import type { Place, Program } from './truth.ts';
 export const balancerIp = '10.0.1.1';
 
 /** Returns the label of the dependency that a service declares. */
-export const declaredBy = ({ needs, uses }: Service): string | undefined =>
-  needs ?? (uses === 'provider' ? undefined : uses);
+export const declaredBy = ({ needs, uses, calls, declaresCalls }: Service): string | undefined =>
+  needs ?? (declaresCalls ? calls : undefined) ?? (uses === 'provider' ? undefined : uses);
 
 const dependencyOf = (service: Service): string | undefined => declaredBy(service)?.split('.')[0];
 

@@ -10,6 +10,7 @@ import type { Member } from '../../../src/member/member.ts';
 import type { Explanation } from '../../../src/model/causes/explanation.ts';
 import type { Overview } from '../../../src/model/overview.ts';
 import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
+import { impactOf } from '../../../src/ui/pages/problem-summary.ts';
 import type { Service } from './day.ts';
 import type { Place } from './truth.ts';
 
@@ -31,6 +32,8 @@ export interface Reports {
   readonly overview: Overview;
   /** What the tool `cluster_status` tells an AI agent about services and nodes. */
   readonly tool: Readonly<Record<string, unknown>>;
+  /** The services of which the page of the overview says that this one breaks them. */
+  readonly breaks: readonly string[];
   readonly why: Explanation;
   /** True if the member has applied an entry while the reports were read. */
   readonly hasRaced: boolean;
@@ -55,6 +58,7 @@ export async function readReports(member: Member, { name, environment }: Service
   const narrowed = problemsIn(overview, environment);
   // The tool gets the overview that was read already, because a further request would change the course of the day.
   const tool = await readProblems({ run: async () => ({ value: narrowed }) } as unknown as McpReader, 'stale');
+  const listed = narrowed.problems.find(({ service }) => service === name);
   const row = rest.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
   return {
     problem: problem?.needs_attention ? problem : undefined,
@@ -65,6 +69,7 @@ export async function readReports(member: Member, { name, environment }: Service
     lines,
     overview: narrowed,
     tool,
+    breaks: listed ? impactOf(listed).broken : [],
     why,
     hasRaced: member.status().appliedIndex !== appliedIndex,
   };

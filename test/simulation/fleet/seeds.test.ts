@@ -35,6 +35,8 @@ test.each([
   'counter-evidence.ts',
   'day.ts',
   'hearing.ts',
+  'attempts.ts',
+  'seen-calls.ts',
   'promises/calls-succeed.ts',
   'promises/errors-bounded.ts',
   'promises/witnesses-heard.ts',

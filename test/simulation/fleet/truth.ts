@@ -118,6 +118,10 @@ export class Place {
   /** The ids under which its processes have run, with the latest last. */
   readonly ids: string[] = [];
   readonly installed: { readonly atMs: number; readonly program: Program }[] = [];
+  /** How many processes have begun here. */
+  starts = 0;
+  /** When a worker was last killed here, while the others kept answering. */
+  workerLostMs = -Infinity;
   /** When a process first answered here. */
   firstAnswerMs = Infinity;
   /** Since when every probe of this place has failed. It is infinite if the latest probe has not. */

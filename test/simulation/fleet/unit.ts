@@ -73,6 +73,7 @@ export class Unit {
       after(useEveryMs, use);
     };
     this.#life = life;
+    this.place.starts += this.place.service.workers;
     this.place.stranger = undefined;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
     this.#endUnwantedStop();
@@ -111,7 +112,9 @@ export class Unit {
   }
 
   killWorker(): void {
-    this.#life?.further.replaceLast();
+    if (!this.#life?.further.replaceLast()) return;
+    this.place.starts++;
+    this.place.workerLostMs = this.#fleet.truth.nowMs;
   }
 
   /** Stops the process cleanly, as a mistyped command or the shutdown of its host does. */

@@ -40,13 +40,14 @@ export class FurtherWorkers {
     for (const position of this.#workers.keys()) this.#fork(position);
   }
 
-  /** Kills the last worker, and forks another one. The server keeps answering. */
-  replaceLast(): void {
+  /** Kills the last worker, and forks another one. The server keeps answering. Returns whether it has done so. */
+  replaceLast(): boolean {
     const last = this.#workers.at(-1);
-    if (!last || !this.#register || last.process.isPaused) return;
+    if (!last || !this.#register || last.process.isPaused) return false;
     end(last, 'killed');
     this.#workers.splice(-1, 1, this.#spawn());
     this.#fork(this.#workers.length - 1);
+    return true;
   }
 
   pause(): void {

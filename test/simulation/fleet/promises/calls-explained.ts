@@ -1,15 +1,21 @@
 /** A part of promise 5: `why` leads from failing calls to the release, or to the deepest service that fails. */
 
+import { isKnown, tracesAt } from '../bounds.ts';
 import type { Service } from '../day.ts';
-import type { Fleet } from '../fleet.ts';
+import { type Fleet, firstProgram } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Reports } from '../reports.ts';
-import type { Place } from '../truth.ts';
+import { SeenCalls } from '../seen-calls.ts';
+import { deaths, type Place } from '../truth.ts';
+import { firstReportMs } from './calls-claimed.ts';
 
 /** A survivor proves something only when it has worked for this long. */
 const clearlyMs = 90_000;
 
-const passesOn = ({ hiddenFault }: Place): boolean => hiddenFault?.kind === '502';
+/** A program is installed within this time after the old process has stopped. */
+const stopMs = 1_000;
+
+const passesOn = ({ hiddenFault }: Place): boolean => hiddenFault?.kind === '502' || hiddenFault?.kind === 'database';
 
 /** Judges the causes that `why` gives for the failing calls of one service. */
 export class CallsExplained {
@@ -24,50 +30,105 @@ export class CallsExplained {
   }
 
   /** Returns the causes that it has judged, because they are about calls. */
-  judge({ why: { summary, likely_causes = [] }, verdict }: Reports): readonly string[] {
+  judge(reports: Reports): readonly string[] {
+    const { why, verdict } = reports;
     const { story } = this.#fleet;
-    const { label } = this.#service;
-    const [, blamed] = /likely cause is (\S+), where the failing calls end/.exec(summary) ?? [];
     const failing = this.#hearing.failing();
     const known = this.#knownChain();
-    const deepest = known.at(-1)?.name;
     const isOfCalls = verdict?.state === 'failing_calls';
-    const isNamed = (name: string) => new RegExp(` to (\\d+ instances? of )?${name} `).test(summary);
-    for (const { name } of known)
-      story.expect('5-called-omitted', isNamed(name), `why omits that calls to ${name} fail`);
-    if (deepest && isOfCalls && this.#hearing.places.every((each) => failing.includes(each) && passesOn(each))) {
-      const isLed = blamed !== undefined && !known.slice(0, -1).some(({ name }) => name === blamed);
-      story.expect('5-deepest-omitted', isLed, `why leads from ${label} to ${blamed ?? 'nothing'}, not to ${deepest}`);
-    }
-    if (blamed) {
-      const isTrue = this.#mayBeBehind(blamed) && !this.#hearing.places.some((each) => this.#hasSurvived(each));
-      story.expect('5-false-deepest', isTrue, `why blames ${blamed} for the failing calls of ${label}`);
-    }
-    if (isOfCalls) this.#judgeRelease(failing, summary, likely_causes.includes('release'));
-    return [...(blamed ? ['dependency'] : []), ...(isOfCalls ? ['release'] : [])];
+    const states = ({ name }: Service) =>
+      why.current_facts?.some(
+        ({ service, callers, text }) => service === name && callers && why.summary.includes(text),
+      );
+    for (const called of known)
+      story.expect('5-called-omitted', states(called) === true, `why omits that calls to ${called.name} fail`);
+    if (isOfCalls && this.#hearing.places.every((each) => failing.includes(each) && passesOn(each)))
+      this.#judgeDepth(known, why.cause_path);
+    const isOfPath = why.cause_path !== undefined && this.#service.needs === undefined;
+    if (why.cause_path && isOfPath) this.#judgePath(why.cause_path, why.ended_at !== undefined);
+    if (isOfCalls) this.#judgeRelease(failing, reports);
+    return [...(isOfPath ? ['dependency'] : []), ...(isOfCalls ? ['release'] : [])];
   }
 
-  #judgeRelease(failing: readonly Place[], summary: string, isBlamed: boolean): void {
+  /** The path leads as far as the failing calls, and on to a database that is known to be dead. */
+  #judgeDepth(known: readonly Service[], path: readonly string[] = []): void {
+    const { story, truth } = this.#fleet;
+    const last = known.at(-1) ?? this.#service;
+    const database = truth.placesOf(last.uses);
+    const isDead = database.length > 0 && database.every((place) => isKnown(truth, place, deaths));
+    const isBehind = isDead && truth.placesOf(last.label).every(passesOn);
+    const deepest = isBehind ? database[0]?.service : known.at(-1);
+    if (!deepest) return;
+    const message = `why leads along [${path}] from ${this.#service.label}, and not to ${deepest.name}`;
+    story.expect('5-deepest-omitted', path.includes(deepest.name), message);
+  }
+
+  /** Each service of the path calls or uses the next one, which has had trouble. */
+  #judgePath(path: readonly string[], hasEnded: boolean): void {
+    const { story, truth, day } = this.#fleet;
+    const services = path.map((name) => day.services.find((each) => each.name === name));
+    const leadsOn = (caller: Service | undefined, at: number) => {
+      const next = services[at + 1];
+      if (!caller || !next || ![caller.calls, caller.uses].includes(next.label)) return false;
+      const places = truth.placesOf(next.label);
+      const fromMs = hasEnded ? 0 : this.#troubleSinceMs() - clearlyMs;
+      const haveFailed = new SeenCalls(truth, places).failedBetween(fromMs).length > 0;
+      return haveFailed || places.some((place) => tracesAt(truth, place, fromMs).length > 0);
+    };
+    const isRefuted = !hasEnded && this.#hearing.places.some((each) => this.#hasSurvived(each));
+    const isTrue = services[0] === this.#service && services.slice(0, -1).every(leadsOn) && !isRefuted;
+    story.expect('5-false-deepest', isTrue, `why explains ${this.#service.label} with the path [${path}]`);
+  }
+
+  /** Returns when the first process of the service failed after it had answered. */
+  #troubleSinceMs(): number {
+    const periods = this.#hearing.places.flatMap((place) => [
+      ...place.hiddenFaults,
+      ...place.since(place.firstAnswerMs + 1),
+    ]);
+    return Math.min(this.#fleet.truth.nowMs, ...periods.map(({ fromMs }) => fromMs));
+  }
+
+  #judgeRelease(failing: readonly Place[], { why, verdict }: Reports): void {
     const { story, day } = this.#fleet;
     const { label } = this.#service;
     const { places } = this.#hearing;
+    const isBlamed = why.likely_causes?.includes('release') ?? false;
     const programOf = (place: Place) => place.installed.at(-1)?.program;
-    const released = places.filter(({ installed }) => installed.length > 1);
-    const versions = new Set(
-      released.flatMap(({ installed }) => installed.slice(1).map((each) => each.program.version)),
-    );
+    const changes = places.flatMap((place) => place.installed.slice(1).map((each) => ({ ...each, place })));
+    const releases = changes.filter(({ program }) => program.version !== firstProgram.version);
     const others = places.filter((place) => !programOf(place)?.answers);
+    const programs = new Set(changes.map(({ program }) => JSON.stringify(program)));
     // A member that has restarted from a snapshot lacks the event of the release.
-    const isPlain = versions.size === 1 && !this.#hearing.mayBeReported(others) && !day.snapshotEveryEntries;
-    if (failing.length > 0 && isPlain) {
-      const isNamed = isBlamed && [...versions].every((version) => summary.includes(version));
-      story.expect('5-release-omitted', isNamed, `why omits the release of ${label} that fails every call`);
+    const isPlain = programs.size === 1 && !this.#hearing.mayBeReported(others) && !day.snapshotEveryEntries;
+    const hadNoFailure = (atMs: number) =>
+      new SeenCalls(this.#fleet.truth, places).failedBetween(0, atMs - stopMs).length === 0;
+    if (failing.length > 0 && isPlain && hadNoFailure(Math.min(...changes.map(({ atMs }) => atMs)))) {
+      const [release] = releases;
+      const isNamed = release
+        ? isBlamed && why.summary.includes(release.program.version)
+        : why.current_facts?.some(
+            ({ kind, text }) => ['change', 'restart'].includes(kind) && why.summary.includes(text),
+          ) === true;
+      story.expect(
+        release ? '5-release-omitted' : '5-restart-omitted',
+        isNamed,
+        `why omits the change of ${label} that fails every call`,
+      );
     }
     if (!isBlamed) return;
-    const fits = (place: Place) =>
+    const fits = ({ place }: { readonly place: Place }) =>
       this.#hearing.mayBeReported([place]) &&
       !places.some((other) => programOf(other) === programOf(place) && this.#hasSurvived(other));
-    story.expect('5-false-release-of-calls', released.some(fits), `why blames a release for the calls to ${label}`);
+    story.expect('5-false-release-of-calls', releases.some(fits), `why blames a release for the calls to ${label}`);
+    // Until the first report has arrived, the registry cannot know that an outage is older than a release.
+    const beganMs = this.#hearing.outageSinceMs(places, verdict?.failing_calls?.callers);
+    const isEarlier = releases.some(({ atMs }) => atMs <= beganMs + firstReportMs);
+    story.expect(
+      '5-later-release-blamed',
+      isEarlier,
+      `why blames a release for calls to ${label} that failed before it`,
+    );
   }
 
   /** Returns the services, from the called one on, whose failures the registry must have heard from the one before. */
@@ -77,13 +138,6 @@ export class CallsExplained {
     const hearing = called && new Hearing(this.#fleet, called);
     const isListed = own.filter(({ place }) => place && hearing?.isSteady(place));
     return called && hearing?.failing(isListed).length ? [called, ...this.#knownChain(called)] : [];
-  }
-
-  /** Whether the calls of the service lead to the one with this name, and calls may have failed at each step. */
-  #mayBeBehind(name: string, caller = this.#service): boolean {
-    const called = this.#calledBy(caller);
-    if (!called || !new Hearing(this.#fleet, called).mayBeReported()) return false;
-    return called.name === name || this.#mayBeBehind(name, called);
   }
 
   #calledBy({ calls }: Service): Service | undefined {

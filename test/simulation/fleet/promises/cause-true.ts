@@ -1,7 +1,7 @@
 /** Promise 5: a stated cause is true. */
 
 import type { Cause } from '../../../../src/model/causes/explanation.ts';
-import { isKnown, noticeMsOf, reconnectMs, tracesAt, ttl } from '../bounds.ts';
+import { hasBefallen, isKnown, noticeMsOf, reconnectMs, tracesAt, ttl } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import { hasCrashedWithStranger, hasSurvivor, hasSurvivorOfRelease } from '../counter-evidence.ts';
 import type { Service } from '../day.ts';
@@ -14,7 +14,7 @@ import { CallsExplained } from './calls-explained.ts';
 const ofProcess: readonly SpellKind[] = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung'];
 
 /** Returns the events that make a cause true. A failed check or a silence is true of whatever has led to it. */
-function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly SpellKind[] {
+export function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly SpellKind[] {
   const events: Partial<Record<Cause, readonly SpellKind[]>> = {
     // Only an engine sees the end of a process that is killed.
     crash: health === 'container' ? ['crashed', 'killed', 'memory'] : ['crashed'],
@@ -162,6 +162,6 @@ export class CauseTrue {
   }
 
   #befell(places: readonly Place[], kinds: readonly SpellKind[], fromMs: number): boolean {
-    return places.some((place) => tracesAt(this.#fleet.truth, place, fromMs).some((kind) => kinds.includes(kind)));
+    return places.some((place) => hasBefallen(this.#fleet.truth, place, kinds, fromMs));
   }
 }

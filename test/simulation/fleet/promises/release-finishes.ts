@@ -3,10 +3,11 @@
 import { reconnectMs, tracesAt } from '../bounds.ts';
 import type { Day, DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
+import { raisedMs } from '../hearing.ts';
 import { quickRebootMs } from '../machine.ts';
 import type { Rollout } from '../operators.ts';
 import type { Story } from '../story.ts';
-import { isBad, type SpellKind, silences } from '../truth.ts';
+import { isBad, type Place, type SpellKind, silences, type Truth } from '../truth.ts';
 
 /** No release cures these. */
 const hindrances: readonly SpellKind[] = [...silences, 'engine', 'power', 'moved', 'dependency', 'warning'];
@@ -20,6 +21,18 @@ function lastStepMs({ atMs, verb, words, options }: DayEvent, label: string): nu
   if (verb === 'reboot-without') return atMs + quickRebootMs;
   const pauses = verb === 'deploy' && words[0] === label ? (words.at(-1) ?? '').split(',').length - 1 : 0;
   return atMs + pauses * Number(options.every ?? 0) * 1_000;
+}
+
+/** Until its alarm has come, an outage of calls that no release cures looks like the doing of the rollout. */
+function hasBegunInOutage(truth: Truth, places: readonly Place[], startMs: number): boolean {
+  const behind = places.flatMap(({ hiddenFaults }) =>
+    hiddenFaults.filter(({ kind }) => kind === 'database' || kind === 'provider'),
+  );
+  const ofCallers = truth.callerFaults.filter(({ to }) =>
+    places.some(({ service }) => (to ?? service.label) === service.label),
+  );
+  const lasting = [...behind, ...ofCallers].filter(({ untilMs }) => untilMs > startMs);
+  return lasting.length > 0 && lasting.every(({ fromMs }) => fromMs > startMs - raisedMs);
 }
 
 /** Judges a rollout when its commands have ended, or when the time that the operator allows for it is over. */
@@ -39,7 +52,7 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
     ) ||
     truth.outages.some(({ untilMs }) => untilMs + reconnectMs > startMs) ||
     places.some((place) => tracesAt(truth, place, startMs).some((kind) => hindrances.includes(kind)));
-  if (isDisturbed) return;
+  if (isDisturbed || hasBegunInOutage(truth, places, startMs)) return;
   const done = units.filter((unit) => unit.program === program && unit.place.answers).length;
   const commands = haveSucceeded ? 'all commands have succeeded' : 'a command has failed or still waits';
   story.expect(

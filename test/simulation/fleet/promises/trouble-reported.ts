@@ -79,7 +79,7 @@ export class TroubleReported {
       story.expect(
         '4-invented-loss',
         stated <= usual.most * this.#service.workers,
-        `${states}, which is at most ${usual.most}`,
+        `${states}, which is at most ${usual.most * this.#service.workers}`,
       );
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;

@@ -52,9 +52,9 @@ export class WhyComplete {
     const omitted: string[] = [];
     for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
       const isSaid = words.every(has);
-      if (!isSaid) omitted.push(plain(text));
+      if (!isSaid) omitted.push(keyOf(text));
       const message = `why omits for ${this.#service.label} what ${report} says: ${text}`;
-      this.#fleet.story.expect('4-why-incomplete', isSaid || !before.includes(plain(text)), message);
+      this.#fleet.story.expect('4-why-incomplete', isSaid || !before.includes(keyOf(text)), message);
     }
     this.#repeated = omitted.filter((text) => this.#omitted.includes(text));
     this.#omitted = omitted;
@@ -162,26 +162,28 @@ export class WhyComplete {
   }
 }
 
-/** The numbers of calls grow with each report of a caller, and `status` shows times in the local zone. */
+/** `status` shows times in the local zone. */
 function plain(text: string): string {
-  return text
-    .replace(/\d{4}-\d\d-\d\d[T ][\d:]{8}(\.\d+)?Z?/g, 'time')
-    .toLowerCase()
-    .replace(/\d+ of \d+ calls?/g, 'calls');
+  return text.replace(/\d{4}-\d\d-\d\d[T ][\d:]{8}(\.\d+)?Z?/g, 'time').toLowerCase();
 }
+
+/** Recognises a statement at the next look, although each report of a caller changes its numbers. */
+const keyOf = (text: string): string => plain(text).replace(/\d+ of \d+ calls?/g, 'calls');
 
 /** Returns a statement for each sentence, without the name of the service before a colon. */
 function statementsOf(report: string, text: string): Statement[] {
   const sentences = text.replace(/^\w+( is no longer running)?( in \w+)?: /, '').split(/\.(?: |$)/);
-  return sentences.filter(Boolean).map((sentence) => ({ report, text: sentence, words: [wordsOf(sentence)] }));
+  return sentences.filter(Boolean).map((sentence) => ({ report, text: sentence, words: wordsOf(sentence) }));
 }
 
-/** A verdict such as "down" needs no count if nothing serves. While calls fail, `why` counts the working instances. */
-function wordsOf(sentence: string): string | RegExp {
-  const [, usual] = /^\d+ of (\d+) instances \w+ serving$/.exec(sentence) ?? [];
-  if (usual) return new RegExp(`${sentence}| of ${usual} instances \\w+ working`);
+/** A verdict such as "down" needs no count if nothing serves. `why` names the instances that fail calls, and does not count them. */
+function wordsOf(sentence: string): (string | RegExp)[] {
+  const [, before, callers] =
+    /^(?:(.*), and \d+|\d+ of \d+ instances|its only instance) fails? calls from (.*)/.exec(sentence) ?? [];
+  const fromEach = callers?.split(' or ').map((name) => new RegExp(`calls from [^.]*${name}`));
+  if (fromEach) return [...(before ? wordsOf(before) : []), ...fromEach];
   const isNone = /^(0 instances are|its only instance is not) serving$/.test(sentence);
-  return isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence;
+  return [isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence];
 }
 
 /** The column PROBLEM has words of its own for the state, the starts, one failure and the minimum. */

@@ -4,6 +4,7 @@ import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Reports } from '../reports.ts';
+import type { Place } from '../truth.ts';
 
 /** Judges the reports on one service. */
 export class WitnessesHeard {
@@ -33,11 +34,17 @@ export class WitnessesHeard {
   judgeCause({ why: { summary }, verdict }: Reports): void {
     const { story, truth } = this.#fleet;
     const { instances = [], callers = [] } = verdict?.failing_calls ?? {};
-    for (const { label, host, ids } of this.#hearing.failing()) {
-      const isNamed =
-        [`on ${host}`, ...ids].some((name) => summary.includes(name)) || /\d+ more instance/.test(summary);
+    // A long list of names ends with the number of the remaining ones.
+    const counted = [...summary.matchAll(/(\d+) more/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+    const isNamed = ({ host, ids }: Place) => [`on ${host}`, ...ids].some((name) => summary.includes(name));
+    const unnamed = this.#hearing.failing().filter((place) => !isNamed(place)).length;
+    for (const { label, ids } of this.#hearing.failing()) {
       const isListed = ids.some((id) => instances.includes(id));
-      story.expect('5-failing-calls-omitted', isNamed && isListed, `why omits that all calls to ${label} fail`);
+      story.expect(
+        '5-failing-calls-omitted',
+        unnamed <= counted && isListed,
+        `why omits that all calls to ${label} fail`,
+      );
     }
     for (const { name } of this.#hearing.walled()) {
       story.expect('5-firewall-omitted', summary.includes(name), `why omits that ${name} reaches no instance`);
