@@ -2,7 +2,8 @@
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { environmentOf } from '../model/drains/guard.ts';
-import { assumedEnvironment } from '../model/records.ts';
+import { serverOf } from '../model/drains/servers.ts';
+import { assumedEnvironment, type Environment } from '../model/records.ts';
 import type { EnvironmentVerdict } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, type Roster } from '../roster/roster.ts';
@@ -17,12 +18,9 @@ export function* describingMinimum(
 ): Sliced<string | undefined> {
   const { min_up: minimum, counting = verdict.serving, environment } = verdict;
   if (!minimum || counting > minimum) return undefined;
-  let size = 0;
-  for (const instance of service?.headers() ?? []) {
-    if (environmentOf(instance) === (environment ?? assumedEnvironment) && ++size > minimum) break;
-    if (slice.isOver()) yield;
-  }
-  const which = service?.clashingSpellings() ? 'that count for one of its names' : 'without a warning';
+  const { size, hasWorkers } = yield* countingServers(service, environment ?? assumedEnvironment, minimum);
+  const counts = hasWorkers ? 'if the workers of each server count once' : 'without a warning';
+  const which = service?.clashingSpellings() ? 'that count for one of its names' : counts;
   const warned = counting < verdict.serving ? `, and has ${counting} ${which}` : '';
   const needs = `${name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}`;
   if (size > minimum || !service?.declaresMinimum) return counting < minimum ? `${needs}.` : undefined;
@@ -36,4 +34,22 @@ export function* describingMinimum(
     ? `It usually has ${verdict.served_before}. If it is meant to stay smaller, lower min_up.`
     : 'Add an instance or lower min_up.';
   return `${needs}, which blocks every drain. ${advice}`;
+}
+
+/** Counts the listed servers of an environment, until there are more than `enough`. */
+function* countingServers(
+  service: ListedService | undefined,
+  environment: Environment,
+  enough: number,
+): Sliced<{ readonly size: number; readonly hasWorkers: boolean }> {
+  const servers = new Set<string>();
+  let hasWorkers = false;
+  for (const instance of service?.headers() ?? []) {
+    if (slice.isOver()) yield;
+    if (environmentOf(instance) !== environment) continue;
+    const server = serverOf(instance);
+    hasWorkers ||= server !== undefined;
+    if (servers.add(server ?? instance.registration.id).size > enough) break;
+  }
+  return { size: servers.size, hasWorkers };
 }

@@ -2,9 +2,10 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import { TopN } from '../../base/top-n.ts';
+import { areOneService } from '../../model/consul/spellings.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
 import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
+import { serverKey, serverOf } from '../../model/drains/servers.ts';
 import { unpackRegistration } from '../../model/instance-header.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
@@ -22,6 +23,8 @@ export interface Tally {
   draining: number;
   /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
   counting: number;
+  /** The servers of the workers that have been counted. It exists only while a service with a minimum is counted. */
+  servers?: Set<string> | undefined;
   unknown: number;
   /** The ids of those unknown instances that wait for the first result of a check. */
   readonly unchecked: Set<string>;
@@ -93,6 +96,9 @@ function cachedTallies(service: ListedService): Tallies | undefined {
   return known?.revision === revision && known.size === size ? known.tallies : undefined;
 }
 
+const firstTallyOf = ({ declaresMinimum }: ListedService): Tally =>
+  Object.assign(emptyTally(), { servers: declaresMinimum ? new Set<string>() : undefined });
+
 export function* tallying(service: ListedService): Sliced<Tallies> {
   const { revision, size } = service;
   const known = cachedTallies(service);
@@ -104,7 +110,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
-      tally = emptyTally();
+      tally = firstTallyOf(service);
       tallies.set(environment, tally);
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
@@ -116,6 +122,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     if (slice.isOver()) yield;
   }
   for (const [environment, tally] of tallies) {
+    tally.servers = undefined;
     if (plain.has(tally) || service.name === membersService) continue;
     if (tally.serving + tally.draining + tally.unknown === 0) continue;
     tally.unserved = yield* findingUnserved(service, environment);
@@ -126,30 +133,42 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
 
 type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined }> | undefined;
 
-type Minimum = Pick<Tally, 'minUp' | 'counting'>;
+type Minimum = Pick<Tally, 'minUp' | 'counting' | 'servers'>;
 
 /** Returns for each environment the spelling with the fewest spare instances. The verdict states the minimum of that one. */
 function* findingTightest(service: ListedService): Sliced<Tightest> {
   if (!service.declaresMinimum || !service.clashingSpellings()) return undefined;
-  const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined }>();
+  const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined; size: number }>();
   for (const instance of service.headers()) {
     const [environment, spelling] = [environmentOf(instance), instance.registration.consulName];
     const key = `${environment} ${spelling ?? ''}`;
-    const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0 };
+    const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0, size: 0, servers: new Set() };
     groups.set(key, group);
+    group.size++;
     countForMinimum(instance, group);
     if (slice.isOver()) yield;
   }
   const spareOf = ({ counting, minUp }: Minimum): number => counting - minUp;
-  const guarded = [...groups.values()].filter(({ minUp }) => minUp > 0).sort((a, b) => spareOf(b) - spareOf(a));
+  const all = [...groups.values()];
+  const together = new Set(all.map(({ environment }) => environment));
+  for (const each of together)
+    if (!areOneService(all.filter(({ environment }) => environment === each))) together.delete(each);
+  const guarded = all
+    .filter(({ minUp, environment }) => minUp > 0 && !together.has(environment))
+    .sort((a, b) => spareOf(b) - spareOf(a));
   return new Map(guarded.map((group) => [group.environment, group]));
 }
 
-function countForMinimum(instance: InstanceHeader, minimum: Minimum): void {
+function countForMinimum(instance: Row, minimum: Minimum): void {
   const { serves, countsTowardsMinimum } = standingOf(instance);
   minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
-  if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))
-    minimum.counting++;
+  if (!countsTowardsMinimum && !(serves && instance.presumed && conditionOf(instance).health === 'presumed')) return;
+  // Most instances are no workers, and their text shows that without parsing.
+  const { middle, end } = instance.registration;
+  const server = minimum.servers && (end.includes(serverKey) || middle.includes(serverKey)) && serverOf(instance);
+  if (server && minimum.servers?.has(server)) return;
+  if (server) minimum.servers?.add(server);
+  minimum.counting++;
 }
 
 function count(instance: Row, tally: Tally, tightest: Tightest): void {
