@@ -1,9 +1,10 @@
 /**
  * A default id depends only on the position of an entry in its file, so it can meet an instance that the file does not mean.
  * An entry without an id therefore replaces an instance only if it continues that instance: it keeps either the address, or
- * every lookup that finds the instance. It always keeps the environment.
+ * the heartbeats and every lookup of the instance. It always keeps the environment.
  */
 
+import { needsHeartbeats } from '../../model/checks/checks.ts';
 import type { InstanceRecord, Registration } from '../../model/records.ts';
 import { environmentsOf, type Findable, furtherEnvironmentsOf, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
@@ -32,9 +33,11 @@ export function replacementRefusal(entry: Wanted, before: Findable, siblings: re
   }
   const kept = new Set(lookupsOf(entry));
   const lost = lookupsOf(before).find((lookup) => !kept.has(lookup));
-  if (lost === undefined || siblings.some((other) => isEditOf(other, before))) return undefined;
+  const losesHeartbeats = needsHeartbeats(before) && !needsHeartbeats(entry);
+  if ((lost === undefined && !losesHeartbeats) || siblings.some((other) => isEditOf(other, before))) return undefined;
+  const trait = lost === undefined ? 'has a TTL check' : `lookups find by ${lost}`;
   return (
-    `The entry has no id, and would replace an instance with another address, which lookups find by ${lost}. ` +
+    `The entry has no id, and would replace an instance with another address, which ${trait}. ` +
     `Add a new id for a separate instance, or "id: ${id}" to replace this one.`
   );
 }

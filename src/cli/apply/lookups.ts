@@ -7,8 +7,8 @@ import { environmentOfWord, longName } from '../../model/environment-names.ts';
 import type { Registration } from '../../model/records.ts';
 import { namesEnvironment } from '../../model/selector/selector.ts';
 
-/** The fields of an entry or a record by which lookups select. */
-export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate'>;
+/** The fields of an entry or a record that decide which lookups find it, and for how long. */
+export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate' | 'checks' | 'permanent'>;
 
 /** The registry adds these keys, so no file has to repeat them. */
 export const addedKeys: readonly string[] = [...foundKeys, owningNodeKey];

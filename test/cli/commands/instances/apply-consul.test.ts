@@ -264,6 +264,7 @@ it('moves a service to another environment only if the file has its id', async (
 it.each([
   [{ name: 'db', tags: ['Primary_EU'] }, 'the tag primary_eu'],
   [{ name: 'db', meta: { environment: 'qa' } }, 'from staging (qa) to'],
+  [{ name: 'db', check: { ttl: '1m' } }, 'which has a TTL check'],
   [{ name: 'postgres', id: 'db' }, 'the id of an instance of postgres'],
 ])('does not let a service without an id replace %j', async (first, message) => {
   await apply({ service: { ...first, port: 1 } });
