@@ -74,4 +74,28 @@ export const apiMutations: readonly Mutation[] = [
     replacement: 'if (service) return service;',
     caughtBy: [{ test: 'test/server/sign-in/sign-in.test.ts', named: 'needs TLS on a secure member' }],
   },
+  {
+    problem: null,
+    title: 'An entry without an id replaces an instance that other lookups find',
+    file: 'src/cli/apply/default-ids.ts',
+    search: '!kept.has(lookup)',
+    replacement: 'false',
+    caughtBy: [{ test: 'test/cli/commands/instances/apply.test.ts', named: 'another tag' }],
+  },
+  {
+    problem: null,
+    title: 'apply makes the instance of a running program permanent',
+    file: 'src/cli/apply/running-programs.ts',
+    search: 'if (before.permanent || (',
+    replacement: 'if (true || (',
+    caughtBy: [{ test: 'test/cli/commands/instances/apply.test.ts', named: 'record of a running program' }],
+  },
+  {
+    problem: null,
+    title: 'A stored service without Latin letters moves to another name',
+    file: 'src/member/service/listed-names.ts',
+    search: '? native : distinct;\n  }',
+    replacement: '? distinct : distinct;\n  }',
+    caughtBy: [{ test: 'test/api/consul/distinct-names.test.ts', named: 'a stored service keeps its name' }],
+  },
 ];
