@@ -149,7 +149,9 @@ function leave(roster: Roster, absence: Absence, hasTwin: HasTwin, isRefined: bo
 function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, hasTwin: HasTwin): boolean {
   if (heartbeatMs === undefined || seen.fate !== 'unhealthy' || !isFailure(seen)) return false;
   const drained = roster.notes.newest()?.of;
-  if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs || !hasTwin(roster, seen)) return false;
+  if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs) return false;
+  const isSuccessorDrained = seen.site !== undefined && seen.site === drained.site;
+  if (!isSuccessorDrained && !hasTwin(roster, seen)) return false;
   roster.notes.delete(drained.id);
   roster.open(vacancyAfter(undefined, drained));
   return true;

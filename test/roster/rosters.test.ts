@@ -185,27 +185,27 @@ test('a safe restart soon after a scale-out does not hide a later crash', () => 
   expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2, served_before: 3 });
 });
 
-/** The instance `a` is killed, and `c` takes its address. Somebody drains `b` before the silence of `a` is noticed. */
-function drainBesideDeadId() {
+/** The instance `a` is killed, and `c` takes its address. Somebody drains an instance before the silence of `a` is noticed. */
+function drainBesideDeadId(drained: string) {
   run('ab');
   stage.start('web/c', { host: 'host-a' });
   stage.wait(2, 'web/a');
-  stage.drain('web/b');
+  stage.drain(drained);
   stage.wait(2, 'web/a');
   stage.lapse('web/a');
 }
 
-test('a dead id beside its successor raises no alarm, although a drain has come before its silence was noticed', () => {
-  drainBesideDeadId();
+test.each(['web/b', 'web/c'])('a dead id raises no alarm if %s is drained before its silence is noticed', (drained) => {
+  drainBesideDeadId(drained);
   expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ fate: 'drained' }] });
-  stage.drain('web/b', false);
+  stage.drain(drained, false);
   expect(stage.verdict()).toMatchObject({ state: 'up', serving: 2 });
   expect(stage.verdict().vacancies).toBeUndefined();
 });
 
 test('level 13 gives the vacancy to the dead id, as the members of 0.6.0 do', () => {
   stage = new Stage({}, undefined, 13);
-  drainBesideDeadId();
+  drainBesideDeadId('web/b');
   expect(stage.verdict()).toMatchObject({ state: 'degraded', vacancies: [{ fate: 'unhealthy' }] });
 });
 
@@ -217,4 +217,15 @@ test('a peer behind a load balancer raises the alarm if it falls silent after th
   stage.wait(2);
   stage.lapse('web/a');
   expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'a' } });
+});
+
+test('a safe restart awaits no killed worker that it has drained beside its successor', () => {
+  const startWorker = (id: string) => stage.start(`web/${id}`, { host: 'host-a', manifest_server: 'primary' });
+  for (const id of 'ab') startWorker(id);
+  run('x');
+  startWorker('c');
+  stage.wait(2, 'web/b');
+  stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true });
+  stage.lapse('web/b');
+  expect(stage.verdict()).toMatchObject({ served_before: 3, vacancies: [{ fate: 'drained', count: 2 }] });
 });
