@@ -1,5 +1,5 @@
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { databaseFolder, snapshotFolder } from '../../src/storage/folders.ts';
 import type { System } from './systems/system.ts';
@@ -21,8 +21,9 @@ export async function untilCalm(system: System, respondedMs: number, signal: Abo
     [databaseFolder, snapshotFolder].map((name) => join(system.dataDirectory(i), name)),
   );
   const writtenMs = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
-  const lastWriteMs = () =>
-    Math.max(...folders.flatMap((folder) => readdirSync(folder).map((name) => writtenMs(join(folder, name)))));
+  // The files without an extension are notes, which a calm member writes too.
+  const dataIn = (folder: string) => readdirSync(folder).flatMap((name) => (extname(name) ? join(folder, name) : []));
+  const lastWriteMs = () => Math.max(...folders.flatMap(dataIn).map(writtenMs));
   while (performance.now() < respondedMs + leastMs || Date.now() < lastWriteMs() + quietMs)
     await sleep(250, undefined, { signal });
 }
