@@ -12,7 +12,7 @@ import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
  * - `unhealthy`: some of its instances are unhealthy.
  * - `expired`: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and
  *   were not replaced.
- * - `flapping`: its instances are in a crash loop, with 3 successive failures in 15 minutes.
+ * - `flapping`: its instances fail again and again, with 3 successive failures in 15 minutes.
  * - `unserved`: it has none of these problems, but an interface such as DNS returns no instance of it, for example
  *   because all instances are draining. This also applies if it has candidates, and none of them can lead.
  * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for, or a restart is

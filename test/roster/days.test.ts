@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { timeLimit } from '../background/time-limit.ts';
 import { captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { dayOf, type Truth } from './days.ts';
-import { Stage } from './stage.ts';
+import { Stage, service } from './stage.ts';
 
 function* minutesOf(seed: number, pace = 1): Generator<{ stage: Stage; truth: Truth }> {
   const { profile, acts, minutes } = dayOf(seed, pace);
@@ -32,6 +32,16 @@ test('on 200 generated days, the alarm disagrees with the truth only within the 
   }
   // docs/internals/roster.md has these figures. A change of a rule must not make them worse.
   expect(minutes).toEqual({ hidden: 813, ofFailure: 11_523, falseAlarms: 1_785, ofCalm: 75_993 });
+});
+
+test('on generated days, the median answer of why has at most 35 words', { timeout: timeLimit(300_000) }, async () => {
+  const lengths: number[] = [];
+  for (let seed = 900_000; seed < 900_200; seed += 16) {
+    let minute = 0;
+    for (const { stage } of minutesOf(seed))
+      if (++minute % 29 === 0) lengths.push((await stage.why(service)).summary.split(' ').length);
+  }
+  expect(lengths.sort((one, other) => one - other)[lengths.length >> 1]).toBeLessThanOrEqual(35);
 });
 
 test('a member that restarts from a snapshot every minute has the rosters of one that never restarts', {

@@ -2,7 +2,13 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
-import { currentMs, type FailingPeriod, hasGrown, type StoredCallReport } from '../../model/causes/call-reports.ts';
+import {
+  currentMs,
+  type FailingPeriod,
+  hasGrown,
+  type PeriodKind,
+  type StoredCallReport,
+} from '../../model/causes/call-reports.ts';
 import { siteOfHeader } from '../../model/drains/addresses.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
 import { isServing } from '../../model/traffic.ts';
@@ -41,6 +47,7 @@ export class CallPast {
   readonly #records: CallRecords;
   readonly #service: string;
   readonly #current: readonly StoredCallReport[];
+  readonly #periods: Partial<Record<PeriodKind, readonly FailingPeriod[]>> = {};
   #steps: readonly Step[] | undefined;
 
   constructor(records: CallRecords, service: string, current: readonly StoredCallReport[]) {
@@ -88,6 +95,11 @@ export class CallPast {
 
   /** Returns the periods of the present callers, without those at an instance of another environment. */
   periods(kind: 'instance' | 'service'): readonly FailingPeriod[] {
+    this.#periods[kind] ??= this.#read(kind);
+    return this.#periods[kind];
+  }
+
+  #read(kind: PeriodKind): readonly FailingPeriod[] {
     const listed = this.#records.catalog.service(this.#service);
     const environmentOf = ({ id }: Run) => listed?.headerOf(id)?.registration.metadata.environment;
     const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;

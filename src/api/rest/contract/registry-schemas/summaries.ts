@@ -67,7 +67,7 @@ const problem = fieldsOf<Problem>()({
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping', 'unserved', 'below_minimum', 'failing_calls'])
     .describe(
-      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and were not replaced. flapping: its instances are in a crash loop, with 3 successive failures in 15 minutes. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead. failing_calls: callers report that calls fail. below_minimum: the service has no other problem, but fewer instances serve than its min_up.',
+      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and were not replaced. flapping: its instances fail again and again, with 3 successive failures in 15 minutes. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead. failing_calls: callers report that calls fail. below_minimum: the service has no other problem, but fewer instances serve than its min_up.',
     ),
   instances: count,
   instances_up: count,
