@@ -21,6 +21,7 @@ import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../
 import { Ending, onAbort } from '../calls/ending.ts';
 import { maxTimerMs, systemFacilities } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
+import type { AbortableSockets } from './abortable-connections.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
 import { type LaterField, laterFieldsIn, unknownFieldError } from './later-fields.ts';
@@ -95,7 +96,7 @@ export class Channel {
   #trusted: string | undefined;
   #connection: Connection;
   /** Earlier connections that still have calls. */
-  readonly #replaced = new Set<Client>();
+  readonly #replaced = new Set<Connection>();
   #isClosed = false;
   /** The latest request for the member's schema. Calls at about the same time share it. */
   #schema: { readonly fields: Promise<KnownFields>; readonly untilMs: number } | null = null;
@@ -222,16 +223,16 @@ export class Channel {
 
   close(): void {
     this.#isClosed = true;
-    for (const client of [this.#connection.client, ...this.#replaced]) client.close();
+    for (const connection of [this.#connection, ...this.#replaced]) connection.close();
   }
 
   /** Later calls get a new connection. Calls and watches that have begun stay on the old one. */
   #replace(old: Connection): void {
     if (this.#isClosed || old !== this.#connection) return;
-    this.#replaced.add(old.client);
+    this.#replaced.add(old);
     old.whenIdle(() => {
-      this.#replaced.delete(old.client);
-      old.client.close();
+      this.#replaced.delete(old);
+      old.close();
     });
     this.#connection = this.#connect();
   }
@@ -243,21 +244,23 @@ export class Channel {
 
   #connect(): Connection {
     this.#trusted = caIn(this.#ca);
-    return new Connection(clientOf(this.#address, this.#trusted));
+    return new Connection((sockets) => clientOf(this.#address, this.#trusted, sockets));
   }
 }
 
-function clientOf(address: string, ca: string | undefined): Client {
-  if (ca === undefined) return new Client(address, credentials.createInsecure(), channelOptions);
+function clientOf(address: string, ca: string | undefined, sockets: AbortableSockets): Client {
+  const { target, options: own } = sockets.settingsFor(address);
+  const options = { ...channelOptions, ...own };
+  if (ca === undefined) return new Client(target, credentials.createInsecure(), options);
   const host = address.replace(/^\[|\]?:\d+$/g, '');
   const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
   const context = createSecureContext({ ...trusting(Buffer.from(ca)), ciphers });
-  if (isIP(host) === 0) return new Client(address, credentials.createFromSecureContext(context), channelOptions);
+  if (isIP(host) === 0) return new Client(target, credentials.createFromSecureContext(context), options);
   // The library would send the IP address as the name of the server, which Node.js rejects from version 25 on.
   const secure = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
   });
-  return new Client(address, secure, { ...channelOptions, 'grpc.ssl_target_name_override': 'manifest' });
+  return new Client(target, secure, { ...options, 'grpc.ssl_target_name_override': 'manifest' });
 }
 
 function metadataOf({ requestId, idempotencyKey, authToken, source }: ServedOptions): Metadata {

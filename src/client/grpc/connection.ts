@@ -1,4 +1,5 @@
 import type { Client } from '@grpc/grpc-js';
+import { AbortableSockets } from './abortable-connections.ts';
 
 /**
  * After this many cancelled calls, the client opens a new connection. A member closes a connection with all of its
@@ -8,17 +9,27 @@ import type { Client } from '@grpc/grpc-js';
 const maxCancelled = 500;
 const cancelledPerSecond = 200;
 
+/** An open connection gets this long to close in order, before its socket is destroyed. */
+const closingMs = 200;
+
 /** A connection to a member, with the number of its open and cancelled calls. */
 export class Connection {
   readonly client: Client;
+  readonly #sockets = new AbortableSockets();
   #openCalls = 0;
   /** The number of cancelled calls that exceed `cancelledPerSecond`. */
   #cancelled = 0;
   #cancelledAtMs = 0;
   #whenIdle: (() => void) | null = null;
 
-  constructor(client: Client) {
-    this.client = client;
+  constructor(connect: (sockets: AbortableSockets) => Client) {
+    this.client = connect(this.#sockets);
+  }
+
+  /** Calls that have been sent may still end. */
+  close(): void {
+    this.client.close();
+    this.whenIdle(() => setTimeout(() => this.#sockets.destroy(), closingMs).unref());
   }
 
   /**
