@@ -4,7 +4,9 @@ from typing import Any, Dict, List
 import support  # noqa: F401
 from support.records import record
 
+from chora_manifest_client import ServiceNotFoundError
 from chora_manifest_client.rotation import Rotation
+from chora_manifest_client.waiting import Resolution
 
 
 class Turns(unittest.TestCase):
@@ -25,6 +27,15 @@ class Turns(unittest.TestCase):
             self.assertEqual(self.choose(rotation, unhealthy, unknown, up), "o-up")
             self.assertEqual(self.choose(rotation, unhealthy, unknown), "o-unknown")
             self.assertEqual(self.choose(rotation, unhealthy), "o-unhealthy")
+
+    def test_a_name_that_several_services_share_means_the_one_that_is_spelled_like_it(self) -> None:
+        rotation = Rotation()
+        own, other, third = record(id="own", status="unhealthy"), record(id="a", consul_name="a_"), record(consul_name="a.")
+        self.assertEqual([self.choose(rotation, other, own) for _ in range(2)], ["own"] * 2)
+        self.assertEqual(self.choose(rotation, other), "a")
+        self.assertRaisesRegex(ServiceNotFoundError, "same native name", self.choose, rotation, other, third)
+        found: Any = {"one": [other, own], "none": [other, third]}
+        self.assertEqual(Resolution(found, rotation).waiting, {"one": "unhealthy", "none": "missing"})
 
     def test_the_same_instances_are_examined_once(self) -> None:
         looks = []

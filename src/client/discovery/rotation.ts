@@ -1,5 +1,6 @@
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
+import { meantByName } from '../../model/consul/spellings.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { chosenRecords } from '../../model/traffic.ts';
@@ -29,7 +30,7 @@ export class Rotation {
 
   /**
    * Returns the next of the instances that may get traffic. The table in `model/traffic.ts` decides which instances
-   * may.
+   * may. If several services of Consul's API share the name, only the one that the name means counts.
    * @param instances the instances of one service
    * @returns `null` if there is no such instance
    */
@@ -59,6 +60,6 @@ export class Rotation {
 }
 
 function usableOf(instances: readonly InstanceRecord[]): Usable {
-  const usable = chosenRecords(instances, 'clients');
+  const usable = chosenRecords(meantByName(instances), 'clients');
   return { usable, haveSameWeight: usable.every(({ weight }) => weight === usable[0]?.weight) };
 }

@@ -1,3 +1,4 @@
+import { clashText } from '../../model/consul/spellings.ts';
 import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
 import { checkFilters, rejectFilters } from '../../model/queries/query-parameters.ts';
 import type { Environment, InstanceRecord, Status } from '../../model/records.ts';
@@ -120,12 +121,13 @@ export async function findService(
   given: ReadOptions & PlaceOptions,
 ): Promise<InstanceRecord> {
   const lookup = lookupOf(finder, given);
-  const best = finder.rotation.choose(await instancesOf(finder.calls, name, lookup));
+  const instances = await instancesOf(finder.calls, name, lookup);
+  const best = finder.rotation.choose(instances);
   if (best) return best;
-  throw new RegistryError('service_not_found', `No instance of the service '${name}' is registered${lookup.where}.`, {
-    field: 'name',
-    value: name,
-  });
+  const spellings = [...new Set(instances.map(({ consul_name = name }) => consul_name))];
+  const clash = spellings.length > 1 ? ` ${clashText(name, spellings)}` : '';
+  const message = `No instance of the service '${name}' is registered${lookup.where}.${clash}`;
+  throw new RegistryError('service_not_found', message, { field: 'name', value: name });
 }
 
 /**

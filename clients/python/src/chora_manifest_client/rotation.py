@@ -7,6 +7,7 @@ import itertools
 from typing import Callable, Hashable, Iterator, Sequence, Tuple
 
 from .environment import system_random
+from .errors import ServiceNotFoundError
 from .recent_map import RecentMap
 from .records import ServiceRecord
 
@@ -37,7 +38,7 @@ class Rotation:
         """One of the instances with the best health, one after another. Draining ones are the last of each kind.
 
         ``records`` of one service must not be empty. Each value of ``filters`` has its own turns, because two lookups that
-        alternate would otherwise always skip the same instances.
+        alternate would otherwise always skip the same instances. Raises ``ServiceNotFoundError`` if ``meant_by_name`` is empty.
         """
         key = (records[0]["name"], filters) if filters else records[0]["name"]
         latest, found = self._usable.get(key) or (None, None)
@@ -46,10 +47,31 @@ class Rotation:
             if isinstance(records, tuple):
                 self._usable.set(key, (records, found))
         usable, sums = found
+        if not usable:
+            name = records[0]["name"]
+            message = f"No instance of {name} is registered.{describe_clash(name, records)}"
+            raise ServiceNotFoundError("service_not_found", message, value=name)
         if sums:
             return usable[bisect.bisect_right(sums, self._chance() * sums[-1]) % len(usable)]
         turns = self._turns.get(key) or self._turns.setdefault(key, itertools.count(int(self._chance() * len(usable))))
         return usable[next(turns) % len(usable)]
+
+
+def meant_by_name(records: Sequence[ServiceRecord]) -> Sequence[ServiceRecord]:
+    """If services such as ``pay_api`` and ``pay-api`` share a native name, it means the one that is spelled like it."""
+    if len({record.get("consul_name") for record in records}) <= 1:
+        return records
+    return tuple(record for record in records if "consul_name" not in record)
+
+
+def describe_clash(name: str, records: Sequence[ServiceRecord]) -> str:
+    """Returns a sentence with a space before it if the instances have several names in Consul's API, and otherwise nothing."""
+    spellings = sorted({record.get("consul_name", name) for record in records})
+    if len(spellings) <= 1:
+        return ""
+    reached = f"only '{name}'" if name in spellings else "none of them"
+    names = ", ".join(map(repr, spellings[:5]))
+    return f" The services {names} have the same native name, and calls by that name reach {reached}."
 
 
 def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
@@ -60,7 +82,7 @@ def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
 
 
 def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
-    usable = best_records(records)
+    usable = best_records(meant_by_name(records))
     weights = [record.get("weight", _DEFAULT_WEIGHT) for record in usable]
     return usable, list(itertools.accumulate(weights)) if len(set(weights)) > 1 else []
 

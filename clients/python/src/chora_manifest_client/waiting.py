@@ -18,7 +18,7 @@ from .member import Query
 from .own_environment import where_of
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
-from .rotation import Rotation, is_taken_as_up
+from .rotation import Rotation, is_taken_as_up, meant_by_name
 from .service_view import ServiceView
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -63,7 +63,7 @@ class Resolution:
         self.records: Dict[str, ServiceRecord] = {}
         self.waiting: Dict[str, str] = {}
         for name, instances in found.items():
-            best = rotation.choose(instances) if instances else None
+            best = rotation.choose(instances) if instances and meant_by_name(instances) else None
             if best is not None and is_taken_as_up(best):
                 self.records[name] = copy.deepcopy(best)
             else:
