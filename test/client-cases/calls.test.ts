@@ -9,7 +9,14 @@ import { SimulatedRandom } from '../simulation/random.ts';
 type Count = number | [number, number];
 type Behaviour = number | keyof typeof outcomes | 'hangs' | 'closes_idle';
 
-const outcomes = { refuses: 'connection', breaks: 'reset', bad_certificate: 'certificate' } as const;
+const outcomes = {
+  refuses: 'connection',
+  breaks: 'reset',
+  bad_certificate: 'certificate',
+  descriptors: 'descriptors',
+  ports: 'ports',
+  memory: 'memory',
+} as const;
 
 interface Step {
   behave?: Record<string, Behaviour>;
@@ -25,6 +32,8 @@ interface Step {
   stream?: 'read' | 'unread';
   session?: string;
   issue?: string;
+  at?: string;
+  found?: string[];
   attempts?: Record<string, Count>;
   total?: Count;
   failed?: Count;
@@ -34,6 +43,11 @@ const { cases, urls } = JSON.parse(readFileSync(new URL('call-cases.json', impor
   cases: { title: string; zone?: string; instances: { id: string }[]; steps: Step[] }[];
   urls: Record<'address' | 'path' | 'query' | 'url', string>[];
 };
+
+function recordOf(given: { id: string }): InstanceRecord {
+  const usual = { name: 'billing', status: 'up', lease_id: 1, metadata: {} };
+  return { ...usual, interfaces: { REST: `http://${given.id}` }, ...given } as unknown as InstanceRecord;
+}
 
 class Scene {
   attempts: string[] = [];
@@ -45,26 +59,25 @@ class Scene {
   readonly #hanging: BalancedCall[] = [];
   readonly #marks: Record<string, string> = {};
   #calls = 0;
+  #found: string[] | undefined;
 
   constructor(instances: { id: string; interfaces?: object }[], zone?: string, seed = 0) {
     const random = new SimulatedRandom(`calls ${seed}`);
     const facilities = { monotonicMs: () => this.#nowMs, random: () => random.between(0, 1) };
     this.#balancer = new Balancer('billing', { interface: 'REST', zone, facilities });
-    const usual = { name: 'billing', status: 'up', lease_id: 1, metadata: {} };
-    this.#records = instances.map(
-      (each) => ({ ...usual, interfaces: { REST: `http://${each.id}` }, ...each }) as InstanceRecord,
-    );
+    this.#records = instances.map(recordOf);
   }
 
   get tripped(): string[] {
     return [...this.#balancer.targets].flatMap(([id, { breaker }]) => (breaker.isTripped ? id : []));
   }
 
-  begin({ method = 'GET', key = false, stream, session }: Step, resource = '/'): BalancedCall {
+  begin({ method = 'GET', key = false, stream, session, at }: Step, resource = '/'): BalancedCall {
     this.#balancer.update(this.#records);
     return new BalancedCall(this.#balancer, {
       method,
       resource,
+      address: at && `http://${at}`,
       hasIdempotencyKey: key,
       isBodyUsed: stream && (() => stream === 'read'),
       session: session ?? null,
@@ -73,7 +86,7 @@ class Scene {
 
   play(step: Step) {
     const { behave, change = {}, wait_ms = 0, time_out, calls = 0 } = step;
-    [this.attempts, this.failed] = [[], 0];
+    [this.attempts, this.failed, this.#found] = [[], 0, step.found];
     Object.assign(this.#behaviours, behave);
     Object.assign(this.#marks, step.serves);
     this.#records = this.#records.flatMap((each) => (change[each.id] === null ? [] : { ...each, ...change[each.id] }));
@@ -98,7 +111,8 @@ class Scene {
   #attempt(call: BalancedCall, session?: string, path = '/') {
     const id = new URL(call.url('/', '')).host;
     this.attempts.push(id);
-    const behaviour = path === '/bad' ? 500 : (this.#behaviours[id] ?? 200);
+    const behaviour =
+      { '/bad': 500, '/busy': 503, '/user/': 429 }[path.replace(/\d+$/, '')] ?? this.#behaviours[id] ?? 200;
     if (behaviour === 'hangs') {
       this.#hanging.push(call);
       return;
@@ -108,8 +122,15 @@ class Scene {
       typeof behaviour === 'number' ? behaviour : outcomes[behaviour === 'closes_idle' ? 'breaks' : behaviour];
     const { mark } = call.target;
     const outcome = mark && mark !== (this.#marks[id] ?? mark) ? 'misdirected' : own;
-    if (call.repeatsAfter(outcome, session)) this.#attempt(call, session, path);
+    if (call.repeatsAfter(outcome, session) || this.#resumes(call)) this.#attempt(call, session, path);
     else if (outcome !== 200) this.failed++;
+  }
+
+  #resumes(call: BalancedCall): boolean {
+    if (!call.mayResume || !this.#found) return false;
+    this.#records = this.#found.map((id) => recordOf({ id }));
+    this.#balancer.update(this.#records);
+    return call.resumes();
   }
 }
 
@@ -141,7 +162,7 @@ test('with half of the instances paused, a call looks at no more of them in a se
   const looksAmong = (size: number): number => {
     const scene = new Scene(Array.from({ length: size }, (_, at) => ({ id: `i${at}` })));
     const behave = Object.fromEntries(Array.from({ length: size / 2 }, (_, at) => [`i${at}`, 500]));
-    scene.play({ behave, paths: ['/*'], calls: 4 * size });
+    scene.play({ behave, paths: ['/*'], calls: 40 * size });
     expect(scene.tripped).toHaveLength(size / 2);
     const isAvailable = vi.spyOn(CircuitBreaker.prototype, 'isAvailable');
     scene.play({ calls: 2_000 });

@@ -1,7 +1,7 @@
 /**
  * Each step of a case changes instances, makes attempts, and waits for 10 s unless it has `wait_ms`. It then expects the
- * lines of `report`, or no report. A line has the instance, its failures and calls, and the kind of failure.
- * In a step with `older`, the member is of 0.5.0, and must refuse `refused` reports, which is 0 by default.
+ * lines of `report`, or no report. A line has the instance, its failures and calls, the kind of failure, and the unsent calls.
+ * In a step with `older`, the member is of that release, and must refuse `refused` reports, which is 0 by default.
  */
 
 import { readFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ interface Step {
   timers?: number;
   wait_ms?: number;
   error?: ErrorCode;
-  older?: boolean;
+  older?: string;
   refused?: number;
   report?: string[];
 }
@@ -34,7 +34,7 @@ const cases = JSON.parse(readFileSync(new URL('report-cases.json', import.meta.u
 class Scene {
   nowMs = 0;
   error: ErrorCode | undefined;
-  isOlder = false;
+  older: string | undefined;
   refused = 0;
   readonly timers: { atMs: number; run: () => void }[] = [];
   readonly reports: CallReport[] = [];
@@ -49,7 +49,8 @@ class Scene {
     const facilities = { monotonicMs: () => this.nowMs, random: () => 0, after };
     const send = async (report: CallReport) => {
       const known = [undefined, 'connection', 'timeout', '502', '503', '504'];
-      if (this.isOlder && !report.instances.every(({ failure }) => known.includes(failure))) {
+      const hasNewKind = this.older === '0.5.0' && !report.instances.every(({ failure }) => known.includes(failure));
+      if (hasNewKind || (this.older && report.instances.some((each) => 'unsent' in each || 'shortage' in each))) {
         this.refused++;
         throw new RegistryError('validation_error', 'Unknown kind.');
       }
@@ -76,15 +77,8 @@ class Scene {
     return balancer;
   }
 
-  async play({
-    change = {},
-    attempts = [],
-    timers,
-    wait_ms = 10_000,
-    error,
-    older = false,
-  }: Step): Promise<string[][]> {
-    [this.error, this.isOlder, this.refused] = [error, older, 0];
+  async play({ change = {}, attempts = [], timers, wait_ms = 10_000, error, older }: Step): Promise<string[][]> {
+    [this.error, this.older, this.refused] = [error, older, 0];
     for (const [key, fields] of Object.entries(change)) this.list(key, fields);
     for (const [session, count, outcome] of attempts) {
       const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', isBodyUsed: () => true, session };
@@ -97,8 +91,10 @@ class Scene {
     return this.reports
       .splice(0)
       .map(({ instances }) =>
-        instances.map(({ name, id, failures, calls, failure = '' }) =>
-          `${name}/${id} ${failures}/${calls} ${failure}`.trim(),
+        instances.map(({ name, id, failures, calls, failure, unsent, shortage }) =>
+          [`${name}/${id} ${failures}/${calls}`, failure, unsent && `${unsent} without ${shortage}`]
+            .filter(Boolean)
+            .join(' '),
         ),
       );
   }

@@ -1,6 +1,7 @@
 """Calls by name with each HTTP library that is installed. The server records what really arrives."""
 
 import asyncio
+import errno
 import functools
 import io
 import os
@@ -20,7 +21,7 @@ from unittest import mock
 
 from support.http_libraries import adapter_of, connection_error_of, sender
 
-from chora_manifest_client import ServiceNotFoundError, ValidationError
+from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.reporter import Reporter
 from chora_manifest_client.served_as import REFUSAL_HEADER, REFUSAL_STATUS, SERVED_AS_KEY, SERVICE_HEADER
 from chora_manifest_client.testing import TestRegistry
@@ -50,7 +51,8 @@ class Instance(BaseHTTPRequestHandler):
         return bytes(body)
 
     def respond(self) -> None:
-        _, kind, path = self.path.split("/", 2)
+        # As a proxy, the server gets the whole URL.
+        _, kind, path = self.path.removeprefix(f"http://{self.headers['host']}").split("/", 2)
         # Only the kind "idle" keeps its connection, and closes it when the next request arrives.
         self.close_connection = kind != "idle" or self.is_reused
         self.server.seen.append(Seen(kind, path, self.headers, self.read_body(kind == "slow")))
@@ -63,7 +65,7 @@ class Instance(BaseHTTPRequestHandler):
         self.is_reused = True
         origin = f"http://{self.headers['host']}"
         locations = {"absolute": f"{origin}/{kind}/x", "relative": f"/{kind}/x", "away": f"{origin}/other/x"}
-        location = {**locations, "archive": "http://archive/x"}.get(path)
+        location = {**locations, "archive": "http://archive/x", "sibling": f"{origin}/second/x"}.get(path)
         statuses = {"sick": 503, "buggy": 500, "reused": REFUSAL_STATUS, "relaying": REFUSAL_STATUS}
         self.send_response_only(307 if location else statuses.get(kind, 200))
         headers = {"Location": location or "", "Set-Cookie": "a=b; Path=/", "Mcp-Session-Id": kind, "Content-Length": "0"}
@@ -105,9 +107,9 @@ class Httpx(unittest.TestCase):
             if os.environ.get("MANIFEST_TEST_ALL_LIBRARIES"):
                 raise
             self.skipTest(str(error))
-        registry = TestRegistry()
-        self.addCleanup(registry.stop)
-        self.client = registry.client()
+        self.registry = TestRegistry()
+        self.addCleanup(self.registry.stop)
+        self.client = self.registry.client()
         self.seen: List[Seen] = []
         self.options: Dict[str, Any] = {}
         self.host, self.dead = self.serve(), self.bind()[1]
@@ -146,8 +148,10 @@ class Httpx(unittest.TestCase):
         results: List[Any] = []
         named = {key.replace("_", "-"): value for key, value in headers.items()}
 
+        # A new client knows the current instances, and no earlier failures.
         async def run() -> None:
-            async with sender(self.library, self.client, timeout, trust_env=True, **self.options) as send:
+            client = self.registry.client()
+            async with client, sender(self.library, client, timeout, trust_env=True, **self.options) as send:
                 for url in urls:
                     try:
                         results.append(await send(method, url, body() if callable(body) else body, named))
@@ -180,10 +184,12 @@ class Httpx(unittest.TestCase):
 
     def test_a_post_with_a_key_continues_with_its_body_and_its_own_host(self) -> None:
         self.assertEqual(self.call("sick", "POST", "http://billing/x", b"x", Idempotency_Key="k", Host="own"), [200] * 4)
-        self.assertEqual([(each.body, each.headers["host"]) for each in self.seen], [(b"x", "own")] * 6)
+        self.assertEqual([(each.body, each.headers["host"]) for each in self.seen], [(b"x", "own")] * len(self.seen))
+        self.assertIn("sick", [each.kind for each in self.seen])
 
     def test_not_even_the_library_repeats_a_put_that_has_arrived(self) -> None:
-        self.assertEqual((self.call("broken", "PUT", "http://billing/x", b"x").count(200), len(self.seen)), (2, 4))
+        worked = [result == 200 for result in self.call("broken", "PUT", "http://billing/x", b"x")]
+        self.assertEqual((worked, set(worked)), ([each.kind == "good" for each in self.seen], {False, True}))
 
     def test_the_reporter_learns_the_kind_of_each_failure(self) -> None:
         for kind, failure in dict(dead="connection", broken="reset", sick="503", buggy="500", hanging="timeout").items():
@@ -279,6 +285,55 @@ class Httpx(unittest.TestCase):
         last = self.seen[-1]
         self.assertEqual((last.path, last.headers["host"], last.headers[SERVICE_HEADER]), ("x?page=2", self.host, "billing"))
 
+    def test_a_redirect_reaches_the_instance_that_it_means(self) -> None:
+        self.register("third")
+        for path in ("absolute", "relative", "sibling"):
+            self.seen.clear()
+            self.assertEqual(self.call("second", "POST", f"http://billing/{path}", b"x"), [200] * 4)
+            redirecting, reached = ([each.kind for each in self.seen[at::2]] for at in (0, 1))
+            self.assertEqual((len(set(redirecting)), reached), (3, ["second"] * 4 if path == "sibling" else redirecting))
+
+    def test_the_address_of_an_instance_reaches_that_instance(self) -> None:
+        for kind in ("good", "second"):
+            self.register(kind)
+        self.send("GET", ["http://billing/x", *[f"http://{self.host}/second/x"] * 3])
+        self.assertEqual([each.kind for each in self.seen[1:]], ["second"] * 3)
+
+    def test_a_call_whose_instance_has_moved_unnoticed_works(self) -> None:
+        self.register("dead")
+        cache = CachedRegistry(self.client, cache_ttl=3_600, watch=False)
+        cache.get_instances("billing")
+        self.register("good")
+
+        async def run() -> int:
+            async with sender(self.library, cache) as send:
+                return await send("POST", "http://billing/x", b"x", None)
+
+        self.assertEqual(asyncio.run(run()), 200)
+
+    def test_a_shortage_of_the_caller_is_named_and_blames_no_instance(self) -> None:
+        self.register("good")
+        port, connect = int(self.host.partition(":")[2]), socket.socket.connect
+        for code, shortage in {errno.EMFILE: "descriptors", errno.EADDRNOTAVAIL: "ports", errno.ENOBUFS: "memory"}.items():
+
+            def lacking(own: socket.socket, address: Any, code: int = code) -> None:
+                if address[1] == port:
+                    raise OSError(code, os.strerror(code))
+                connect(own, address)
+
+            self.note.reset_mock()
+            with mock.patch.object(socket.socket, "connect", lacking):
+                [error] = self.send("POST", ["http://billing/x"], b"x")
+            self.assert_errors([error], connection_error_of(self.library))
+            self.assertRegex(str(error), f"was not sent, because this process .*{shortage}")
+            self.assertEqual(self.failures(), {("good", shortage)})
+
+    def test_a_proxy_that_the_program_passes_gets_the_call(self) -> None:
+        self.register("dead")
+        self.options["proxy"] = f"http://{self.host}"
+        self.assertEqual(self.send("GET", ["http://billing/x"]), [200])
+        self.assertEqual([each.headers["host"] for each in self.seen], [self.dead])
+
     def test_encoded_dots_stay_below_the_base_path(self) -> None:
         self.call("second", "GET", "http://billing/a/%2e%2e/%2E%2e/admin")
         self.assertEqual([each.path for each in self.seen], ["admin"] * 4)
@@ -311,7 +366,8 @@ class Httpx(unittest.TestCase):
         self.assertEqual(error.value, "billing")
 
     def test_a_stream_is_sent_once(self) -> None:
-        self.assertCountEqual(self.call("sick", "POST", "http://billing/x", [b"x"], Idempotency_Key="k"), [200, 503] * 2)
+        statuses = self.call("sick", "POST", "http://billing/x", [b"x"], Idempotency_Key="k")
+        self.assertEqual((statuses, set(statuses)), ([200 if each.kind == "good" else 503 for each in self.seen], {200, 503}))
 
     def test_a_redirect_keeps_credentials_and_cookies_and_avoids_the_proxy(self) -> None:
         with mock.patch.dict(os.environ, http_proxy=f"http://user:secret@{self.dead}", no_proxy="127.0.0.1", NO_PROXY=""):

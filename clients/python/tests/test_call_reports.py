@@ -20,10 +20,15 @@ from chora_manifest_client.testing import TestRegistry
 CASES = json.loads((support.PROJECT / "../../test/client-cases/report-cases.json").read_text(encoding="utf-8"))
 
 
+def line_of(counts: Any) -> str:
+    parts = {"name": "{name}/{id} {failures}/{calls}", "failure": "{failure}", "unsent": "{unsent} without {shortage}"}
+    return " ".join(text.format_map(counts) for field, text in parts.items() if field in counts)
+
+
 class Scene:
     def __init__(self, is_nameless: bool) -> None:
         self.now, self.error = 0.0, ""
-        self.is_older, self.refused = False, 0
+        self.older, self.refused = "", 0
         self.timers: List[Any] = []
         self.reports: List[List[str]] = []
         self.records: Dict[str, Any] = {}
@@ -38,11 +43,11 @@ class Scene:
 
     def send(self, report: Any) -> None:
         known = (None, "connection", "timeout", "502", "503", "504")
-        if self.is_older and any(each.get("failure") not in known for each in report["instances"]):
+        has_new_kind = self.older == "0.5.0" and any(each.get("failure") not in known for each in report["instances"])
+        if has_new_kind or (self.older and any("unsent" in each or "shortage" in each for each in report["instances"])):
             self.refused += 1
             raise ValidationError("validation_error", "Unknown kind.")
-        line = "{name}/{id} {failures}/{calls} {failure}"
-        self.reports.append([line.format_map({"failure": "", **each}).strip() for each in report["instances"]])
+        self.reports.append(list(map(line_of, report["instances"])))
         if self.error:
             raise ManifestError(self.error, "Refused.", retryable=self.error == "service_unavailable")
 
@@ -66,7 +71,7 @@ class Rules(unittest.TestCase):
 
     def play(self, scene: Scene, step: Any) -> None:
         scene.error, scene.reports = step.get("error", ""), []
-        scene.is_older, scene.refused = step.get("older", False), 0
+        scene.older, scene.refused = step.get("older", ""), 0
         for key, change in step.get("change", {}).items():
             scene.listed(key, change)
         for key, count, outcome in step.get("attempts", ()):

@@ -1,10 +1,12 @@
 """``test/client-cases/calls.test.ts`` runs the same cases, so that both clients call by the same rules."""
 
 import contextlib
+import gc
 import itertools
 import json
 import random
 import unittest
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Optional
 from unittest import mock
@@ -12,8 +14,9 @@ from urllib.parse import urlsplit
 
 import support
 from support.forking import in_forked_child
+from support.healthy_traffic import Simulation
 
-from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
+from chora_manifest_client import CachedRegistry, ManifestClient, ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.balancer import Balancer, Settings
 from chora_manifest_client.by_name.call import Call
 from chora_manifest_client.by_name.called_services import CalledServices
@@ -24,15 +27,21 @@ from chora_manifest_client.by_name.target import Target
 from chora_manifest_client.testing import TestRegistry
 
 CASES = json.loads((support.PROJECT / "../../test/client-cases/call-cases.json").read_text(encoding="utf-8"))
+HEALTHY = json.loads((support.PROJECT / "../../test/client-cases/healthy-cases.json").read_text(encoding="utf-8"))
+STATUSES = {"/bad": 500, "/busy": 503, "/user/": 429}
 OUTCOMES: Dict[str, Outcome] = dict(refuses="connection", breaks="reset", closes_idle="reset", bad_certificate="certificate")
+
+
+def record_of(given: Any) -> Any:
+    usual = {"name": "billing", "status": "up", "lease_id": 1, "metadata": {}}
+    return {**usual, "interfaces": {"REST": f"http://{given['id']}"}, **given}
 
 
 class Scene:
     def __init__(self, instances: Any, zone: Optional[str] = None, seed: int = 0) -> None:
         self.now_ms = 0
         self.balancer = Balancer("billing", Settings("REST", zone, lambda: self.now_ms / 1_000, random.Random(seed).random))
-        usual = {"name": "billing", "status": "up", "lease_id": 1, "metadata": {}}
-        self.records: Any = tuple({**usual, "interfaces": {"REST": f"http://{each['id']}"}, **each} for each in instances)
+        self.records: Any = tuple(map(record_of, instances))
         self.behaviours: Dict[str, Any] = {}
         self.hanging: List[Call] = []
         self.marks: Dict[str, str] = {}
@@ -43,13 +52,14 @@ class Scene:
 
     def begin(self, step: Any, path: str = "/") -> Call:
         self.balancer.update(self.records)
-        call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"))
+        address = f"http://{step['at']}" if "at" in step else None
+        call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"), address)
         call.is_final = step.get("stream") == "read"
         return call
 
     def play(self, step: Any) -> None:
         self.attempts: List[str] = []
-        self.failed = 0
+        self.failed, self.found = 0, step.get("found")
         self.behaviours.update(step.get("behave", {}))
         self.marks.update(step.get("serves", {}))
         changes = [(each, step.get("change", {}).get(each["id"], {})) for each in self.records]
@@ -72,17 +82,24 @@ class Scene:
     def attempt(self, call: Call, session: Optional[str]) -> None:
         host, mark = call.target.host, call.target.mark
         self.attempts.append(host)
-        behaviour: Any = 500 if call.path == "/bad" else self.behaviours.get(host, 200)
+        behaviour: Any = STATUSES.get(call.path.rstrip("0123456789")) or self.behaviours.get(host, 200)
         if behaviour == "hangs":
             self.hanging.append(call)
             return
         if behaviour == "closes_idle":
             self.behaviours[host] = 200
         outcome: Outcome = "misdirected" if mark and mark != self.marks.get(host, mark) else OUTCOMES.get(behaviour, behaviour)
-        if call.repeats_after(outcome, session):
+        if call.repeats_after(outcome, session) or self.resumes(call):
             self.attempt(call, session)
         elif outcome != 200:
             self.failed += 1
+
+    def resumes(self, call: Call) -> bool:
+        if not call.may_resume or not self.found:
+            return False
+        self.records = tuple(record_of({"id": key}) for key in self.found)
+        self.balancer.update(self.records)
+        return call.resumes()
 
 
 def target_at(address: str) -> Target:
@@ -124,6 +141,12 @@ class Rules(unittest.TestCase):
             return len(looks)
 
         self.assertLess(looks_among(1_000), 1.5 * looks_among(100))
+
+    def test_a_healthy_service_loses_at_most_one_percent_more_calls_than_with_round_robin(self) -> None:
+        for case in HEALTHY:
+            with self.subTest(case["title"]):
+                self.assertAlmostEqual(Simulation(case, by_name=False).failed_share(), case["in_turn"], 3)
+                self.assertLessEqual(Simulation(case, by_name=True).failed_share(), case["in_turn"] + 0.01)
 
     def test_shared_urls(self) -> None:
         for case in CASES["urls"]:
@@ -176,7 +199,56 @@ class Lookups(unittest.TestCase):
             "//other/api/y": "https://other/api/y",
             "http://[": "http://[",
         }.items():
-            self.assertEqual(self.services.named_location(target, "own.example", "https://h/api/x?t=1", location), named)
+            self.assertEqual(self.services.named_location(target, "own.example", "https://h/api/x?t=1", 302, location), named)
+
+    def test_a_redirect_binds_only_the_call_that_follows_it_and_repetitions_of_a_get(self) -> None:
+        target = self.begin().target
+
+        def reached(status: int, location: str, *methods: str) -> List[bool]:
+            self.services.named_location(target, "billing", f"{target.address}/", status, location)
+            calls = [self.services.begin("http", "billing", "/a%20b", "", method, {}) for method in methods]
+            for call in calls:
+                call.end(200)
+            return [call.target.address == target.address for call in calls]
+
+        self.assertEqual(reached(303, "/a b", *["GET"] * 4), [True] * 4)
+        first, *others = reached(307, "/a b", *["POST"] * 3)
+        self.assertEqual((first, sorted(others)), (True, [False, True]))
+        for status, location, method in ((302, "/a b", "POST"), (303, "/c", "GET"), (303, "http://billing/a b", "GET")):
+            self.assertCountEqual(reached(status, location, method, method), [False, True])
+
+    def test_adapters_of_one_client_share_their_watch_and_their_pauses(self) -> None:
+        def begin() -> Call:
+            return CalledServices(self.client, "REST", None, None).begin("http", "billing", "/", "", "GET", {})
+
+        first = begin()
+        first.end("connection")
+        gc.collect()
+        with mock.patch.object(self.client, "_request_instances", side_effect=AssertionError):
+            known = begin()._balancer.targets[first.target.record["id"]]
+        self.assertTrue(known.breaker.is_tripped)
+        self.assertCountEqual([self.begin().target.address for _ in range(2)], ["http://a2", "http://b2"])
+
+    def test_a_client_that_nobody_uses_ends_the_watch_of_its_adapters(self) -> None:
+        client = ManifestClient(self.registry.url)
+        services = CalledServices(client, "REST", None, None)
+        services.begin("http", "billing", "/", "", "GET", {}).end(200)
+        cache = weakref.ref(services._cache)
+        del client, services
+        gc.collect()
+        self.assertIsNone(cache())
+
+    def test_a_call_reads_the_instances_again_before_it_fails_but_not_each_time(self) -> None:
+        self.services = CalledServices(CachedRegistry(self.client, cache_ttl=3_600, watch=False), "REST", None, None)
+        call = self.add("shop", "http://old")
+        self.add("shop", "http://new")
+        self.assertFalse(call.repeats_after("connection"))
+        self.assertTrue(self.services.resumes(call))
+        self.assertEqual(call.target.address, "http://new")
+        with mock.patch.object(self.client, "_request_instances", wraps=self.client._request_instances) as read:
+            for call in [self.call("http://shop/") for _ in range(3)]:
+                self.assertFalse(call.repeats_after("connection") or self.services.resumes(call))
+        self.assertEqual(read.call_count, 1)
 
     def test_a_link_belongs_to_the_longest_base_path_and_a_name_comes_first(self) -> None:
         for name, address in {"shop": "http://h:1", "mail": "http://h:1/mail", "odd": "http://shop"}.items():
@@ -209,10 +281,10 @@ class Lookups(unittest.TestCase):
         for name in names:
             self.client.register(name, "1.0.0", {"REST": f"http://{name}:1"})
         with contextlib.ExitStack() as limits:
-            for limit in ("by_name.called_services._MAX_BALANCERS", "service_view.MAX_SERVICES", "cached_registry.MAX_WATCHES"):
+            for limit in ("by_name.shared._MAX_BALANCERS", "service_view.MAX_SERVICES", "cached_registry.MAX_WATCHES"):
                 limits.enter_context(mock.patch(f"chora_manifest_client.{limit}", 2))
             filters: Any = {name: {"version": f"<{at + 2}"} for at, name in enumerate(names[:6])}
-            self.services = CalledServices(self.client, "REST", None, filters)
+            self.services = CalledServices(self.registry.client(), "REST", None, filters)
             with ThreadPoolExecutor(len(names)) as threads:
                 calls = list(threads.map(self.call, [f"http://{name}/" for name in names * 2]))
         self.assertEqual([call.target.record["name"] for call in calls if call.repeats_after("reset")], names * 2)

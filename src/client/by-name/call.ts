@@ -7,7 +7,7 @@
 import { clashText } from '../../model/consul/spellings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Balancer, Target } from './balancer.ts';
-import { isUnseen, isUnserved, type Outcome } from './outcomes.ts';
+import { isShortage, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
 const maxAttempts = 3;
 
@@ -26,6 +26,8 @@ export interface RequestFacts {
   readonly method: string;
   /** The path and the query of the URL. */
   readonly resource: string;
+  /** The registered address of the instance that the URL means, as after a redirect. */
+  readonly address?: string | undefined;
   readonly hasIdempotencyKey: boolean;
   /** This function exists for a body that can be read only once, and returns whether the reading has begun. */
   readonly isBodyUsed?: (() => boolean) | undefined;
@@ -39,24 +41,27 @@ export class BalancedCall {
   readonly #request: string;
   readonly #isBodyUsed: (() => boolean) | undefined;
   readonly #isSafe: boolean;
-  /** Another instance would not know the session, and its 404 would make the caller give the session up. */
-  readonly #isOfSession: boolean;
-  readonly #attempts: { readonly target: Target; readonly outcome: Outcome }[] = [];
+  /** The instance that the URL or the session means. Another instance would answer 404 for its results and sessions. */
+  readonly #meant: Target | undefined;
+  #attempts: { readonly target: Target; readonly outcome: Outcome }[] = [];
   #target: Target;
   /** Whether the current attempt costs a retry of the budget if it fails. */
   #isOnBudget = false;
   #hasReconnected = false;
+  #mayResume = false;
+  #hasResumed = false;
 
   /** @throws RegistryError `service_not_found` if the service has no instance that can be called */
-  constructor(balancer: Balancer, { method, resource, hasIdempotencyKey, isBodyUsed, session }: RequestFacts) {
+  constructor(balancer: Balancer, { method, resource, address, hasIdempotencyKey, isBodyUsed, session }: RequestFacts) {
     this.#request = `${method} ${resource}`;
-    const owner = session === null ? undefined : balancer.ownerOf(session);
-    const target = owner ?? balancer.choose(this.#request);
+    const addressed = address === undefined ? undefined : balancer.listedAt(address);
+    const meant = addressed ?? (session === null ? undefined : balancer.ownerOf(session));
+    const target = meant ?? balancer.choose();
     if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;
     this.#isSafe = isSafe(method, hasIdempotencyKey);
-    this.#isOfSession = owner !== undefined;
+    this.#meant = meant;
     this.#target = target;
     target.breaker.inFlight++;
   }
@@ -85,6 +90,7 @@ export class BalancedCall {
    */
   repeatsAfter(outcome: Outcome, session: string | null = null): boolean {
     const mayRepeat = (isUnseen(outcome) || (isUnserved(outcome) && this.#isSafe)) && !this.#isBodyUsed?.();
+    this.#mayResume = false;
     const next = mayRepeat ? this.#nextAfter(outcome) : undefined;
     if (!next && mayRepeat && this.#reconnectsAfter(outcome)) return true;
     const wasTest = this.#target.breaker.isTripped;
@@ -100,13 +106,36 @@ export class BalancedCall {
   }
 
   #nextAfter(outcome: Outcome): Target | undefined {
-    if (this.#isOfSession && isUnserved(outcome)) return undefined;
+    if (this.#target === this.#meant && isUnserved(outcome)) return undefined;
     const attempts = this.#attempts;
     attempts.push({ target: this.#target, outcome });
     const seen = attempts.filter((each) => !isUnseen(each.outcome)).length;
-    if (seen >= maxAttempts || attempts.length >= maxAttemptsWithUnseen) return undefined;
-    const next = this.#balancer.chooseAnother(this.#wasTried);
-    return attempts.length < maxAttempts || !next?.breaker.isTripped ? next : undefined;
+    if (seen >= maxAttempts) return undefined;
+    const next = attempts.length < maxAttemptsWithUnseen ? this.#balancer.chooseAnother(this.#wasTried) : undefined;
+    if (next && (attempts.length < maxAttempts || !next.breaker.isTripped)) return next;
+    this.#mayResume = !isShortage(outcome);
+    return undefined;
+  }
+
+  /** Whether the call has ended only for want of an instance, so that a newer list of instances could save it. */
+  get mayResume(): boolean {
+    return this.#mayResume && !this.#hasResumed && !this.#isBodyUsed?.();
+  }
+
+  /** Begins another attempt of a call that `mayResume`, if its instances have been replaced. Returns whether it has. */
+  resumes(): boolean {
+    const balancer = this.#balancer;
+    // More attempts than usual are justified only if some went to instances that had gone already.
+    const hasRoom =
+      this.#attempts.length < maxAttemptsWithUnseen || this.#attempts.some(({ target }) => !balancer.lists(target));
+    const next = this.mayResume && hasRoom ? balancer.chooseAnother(this.#wasTried) : undefined;
+    if (!next || next.breaker.isTripped) return false;
+    this.#hasResumed = true;
+    this.#attempts = this.#attempts.filter(({ target, outcome }) => !isUnseen(outcome) || balancer.lists(target));
+    this.#isOnBudget = false;
+    this.#target = next;
+    next.breaker.inFlight++;
+    return true;
   }
 
   /**

@@ -30,9 +30,12 @@ export class CircuitBreaker {
     this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Counts a failure that pauses the instance only if it repeats, or if it was a test. */
-  failed(nowMs: number): void {
-    if (++this.#failuresInARow >= failuresBeforePause || this.isTripped) this.trip(nowMs);
+  /**
+   * Counts a failure that pauses the instance only if it repeats, or if it was a test.
+   * @param isImprobable whether the rate of failures at the instance's siblings does not explain those of the instance
+   */
+  failed(nowMs: number, isImprobable: boolean): void {
+    if ((++this.#failuresInARow >= failuresBeforePause && isImprobable) || this.isTripped) this.trip(nowMs);
   }
 
   /** Calls that fail together, as at a crash, lengthen the pause only once. */

@@ -1,26 +1,34 @@
 /** Sends the attempts of one call with `fetch`. */
 
 import { refusalHeader, refusalStatus } from '../../model/served-as.ts';
-import type { Balancer, Target } from './balancer.ts';
+import type { Target } from './balancer.ts';
 import { BalancedCall } from './call.ts';
+import type { CalledService } from './called-services.ts';
+import { directDispatcher } from './dispatchers.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
 import { type Hop, isFollowing, rewriteLocation } from './fetch-redirects.ts';
 import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
-import { isUnseen, type Outcome } from './outcomes.ts';
+import { isShortage, isUnseen, type Outcome } from './outcomes.ts';
+import { explainShortage } from './shortages.ts';
 import { StreamedBody } from './streamed-body.ts';
 
-export async function callService(balancer: Balancer, hop: Hop, send: Send, limitMs: number): Promise<Response> {
+export async function callService(service: CalledService, hop: Hop, send: Send, limitMs: number): Promise<Response> {
   const { url: named, init } = hop;
   const headers = init.headers instanceof Headers || !init.headers ? init.headers : new Headers(init.headers);
   // A service without instances leaves the stream untouched.
   let stream: StreamedBody | undefined;
   const call = new BalancedCall(
-    balancer,
-    factsOf(named, init, headers, isStream(init.body) ? () => !!stream?.isUsed() : undefined),
+    service.balancer,
+    factsOf(named, hop.address, init, headers, isStream(init.body) ? () => !!stream?.isUsed() : undefined),
   );
   const repeatsAfter = (outcome: Outcome, session?: string | null): boolean => {
     if (!isUnseen(outcome)) stream?.markUsed();
     return call.repeatsAfter(outcome, session);
+  };
+  const continuesAfter = async (outcome: Outcome): Promise<boolean> => {
+    if (!init.signal?.aborted) return repeatsAfter(outcome) || resumes(call, service, init.signal);
+    call.end(outcome);
+    return false;
   };
   try {
     if (isStream(init.body)) stream = new StreamedBody(init.body);
@@ -37,23 +45,32 @@ export async function callService(balancer: Balancer, hop: Hop, send: Send, limi
       response = await attempt.send(send, limitMs);
     } catch (error) {
       const outcome = stream?.hasFailed ? 'cancelled' : attempt.outcomeOf(error, isFirst);
-      if (init.signal?.aborted) call.end(outcome);
-      else if (repeatsAfter(outcome)) continue;
-      stream?.cancel(error);
-      throw error;
+      if (await continuesAfter(outcome)) continue;
+      if (isShortage(outcome)) explainShortage(error, outcome, service.balancer.name);
+      throw failure(error, init, stream);
     }
     const isRefused = response.status === refusalStatus && response.headers.get(refusalHeader) === markFor(target);
-    const repeats = repeatsAfter(isRefused ? 'misdirected' : response.status, response.headers.get('mcp-session-id'));
-    if (!repeats && !isRefused) {
+    if (!isRefused && !repeatsAfter(response.status, response.headers.get('mcp-session-id'))) {
       rewriteLocation(response, named, url, target);
       return response;
     }
     response.body?.cancel().catch(() => {});
-    if (repeats) continue;
-    const error = networkError(`${new URL(url).host} no longer serves ${target.mark}.`, 'ECONNREFUSED');
-    stream?.cancel(error);
-    throw error;
+    if (!isRefused || (await continuesAfter('misdirected'))) continue;
+    throw failure(networkError(`${new URL(url).host} no longer serves ${target.mark}.`, 'ECONNREFUSED'), init, stream);
   }
+}
+
+async function resumes(call: BalancedCall, service: CalledService, signal: RequestInit['signal']): Promise<boolean> {
+  if (!call.mayResume) return false;
+  await service.readAgain(signal);
+  return !signal?.aborted && call.resumes();
+}
+
+/** Returns the error with which a call ends, and ends the reading of its body. */
+function failure(error: unknown, { signal }: RequestInit, stream: StreamedBody | undefined): unknown {
+  const reason = signal?.aborted ? signal.reason : error;
+  stream?.cancel(reason);
+  return reason;
 }
 
 /** The header would cause a preflight request in a browser. */
@@ -67,7 +84,9 @@ function attemptOptions(
   target: Target,
   stream: StreamedBody | undefined,
 ): RequestInit {
-  const init = withMark(given, headers, markFor(target));
+  const init: RequestInit & { dispatcher?: unknown } = withMark(given, headers, markFor(target));
+  const dispatcher = init.dispatcher ? undefined : directDispatcher();
+  if (dispatcher) Object.assign(init, { dispatcher });
   // A browser hides the Location of a redirect, so only the browser itself can follow it.
   if (!isBrowser || !(isFollowing(init) || init.redirect === 'error')) init.redirect = 'manual';
   if (stream) init.body = stream.open();

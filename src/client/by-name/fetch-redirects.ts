@@ -3,7 +3,7 @@
 import type { Target } from './balancer.ts';
 import { isSafe } from './call.ts';
 import { isStream, networkError } from './fetch-requests.ts';
-import { toServiceUrl } from './service-urls.ts';
+import { type Link, toServiceUrl } from './service-urls.ts';
 
 /** These are the values of the Fetch standard. */
 const maxRedirects = 20;
@@ -16,21 +16,29 @@ const credentialHeaders = ['authorization', 'proxy-authorization', 'cookie'];
 export interface Hop {
   readonly url: URL;
   readonly init: RequestInit;
+  /** The registered address of the instance that the URL means. */
+  readonly address?: string | undefined;
 }
 
+/** The `Location` of each redirect that an instance has sent, and what it means if it leads back to that instance. */
+const locations = new WeakMap<Response, { readonly url: URL; readonly link: Link | undefined }>();
+
 /**
- * Makes a `Location` below the instance's address a URL of the service, and any other one absolute. A relative one stays
- * if it means the same for the service.
+ * Makes a `Location` absolute, so that it leads to the instance that it means. A relative one stays if it has the same
+ * path for the service, so that a gateway can pass it on.
  * @param named the URL of the call
  * @param requested the URL at the instance
  */
 export function rewriteLocation(response: Response, named: URL, requested: string, { record, address }: Target): void {
   const { status } = response;
   const location = status === 201 || (status >= 300 && status < 400) ? parseLocation(response, requested) : undefined;
-  const href = location && (toServiceUrl(location, record.name, address) ?? location).href;
-  if (!href || href === parseLocation(response, named.href)?.href) return;
+  if (!location) return;
+  const url = toServiceUrl(location, record.name, address);
+  locations.set(response, { url: location, link: url && { url, address } });
+  const forService = parseLocation(response, named.href)?.href;
+  if (forService === location.href || forService === url?.href) return;
   const headers = new Headers(response.headers);
-  headers.set('location', href);
+  headers.set('location', location.href);
   override(response, 'headers', headers);
 }
 
@@ -45,10 +53,14 @@ export function isFollowing({ method = 'GET', headers, body }: RequestInit): boo
   return isSafe(method.toUpperCase(), Boolean(new Headers(headers).get('idempotency-key'))) && !isStream(body);
 }
 
-/** Follows a response for which `isRedirected` holds, and returns the last response. */
+/**
+ * Follows a response for which `isRedirected` holds, and returns the last response.
+ * @param linkOf finds the instance that has an address
+ */
 export async function followRedirects(
   first: Response,
   start: Hop,
+  linkOf: (url: URL) => Link | undefined,
   send: (hop: Hop) => Promise<Response>,
 ): Promise<Response> {
   let response = first;
@@ -57,24 +69,28 @@ export async function followRedirects(
     response.body?.cancel().catch(() => {});
     if (hop.init.redirect === 'error') throw networkError('unexpected redirect');
     if (count === maxRedirects) throw networkError('redirect count exceeded');
-    hop = nextHop(response, hop);
+    hop = nextHop(response, hop, linkOf);
     response = await send(hop);
   }
   override(response, 'redirected', true);
   return response;
 }
 
-function nextHop(response: Response, { url: from, init }: Hop): Hop {
-  const url = parseLocation(response, from.href);
-  if (!url || !/^https?:$/.test(url.protocol)) throw networkError('The Location of a redirect is no HTTP URL.');
+function nextHop(response: Response, { url: from, init }: Hop, linkOf: (url: URL) => Link | undefined): Hop {
+  const known = locations.get(response);
+  const location = known?.url ?? parseLocation(response, from.href);
+  if (!location || !/^https?:$/.test(location.protocol))
+    throw networkError('The Location of a redirect is no HTTP URL.');
+  const link = known?.link ?? linkOf(location);
+  const url = link?.url ?? location;
   // The origin of a service includes that of the instance that has answered.
-  const isSameOrigin = url.origin === from.origin || response.url.startsWith(`${url.origin}/`);
+  const isSameOrigin = url.origin === from.origin || response.url.startsWith(`${location.origin}/`);
   const method = init.method?.toUpperCase() ?? 'GET';
   const becomesGet = response.status === 303 ? method !== 'HEAD' : response.status < 303 && method === 'POST';
   const headers = new Headers(init.headers);
   for (const name of [...(isSameOrigin ? [] : credentialHeaders), ...(becomesGet ? bodyHeaders : [])])
     headers.delete(name);
-  return { url, init: { ...init, headers, ...(becomesGet && { method: 'GET', body: null }) } };
+  return { url, address: link?.address, init: { ...init, headers, ...(becomesGet && { method: 'GET', body: null }) } };
 }
 
 function parseLocation({ headers }: Response, base: string): URL | undefined {

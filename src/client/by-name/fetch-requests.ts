@@ -3,6 +3,7 @@
 import { serviceHeader } from '../../model/served-as.ts';
 import type { RequestFacts } from './call.ts';
 import type { Outcome } from './outcomes.ts';
+import { shortageOf } from './shortages.ts';
 
 /** Bundlers for browsers add a `process` without a version. */
 export const isBrowser = !globalThis.process?.versions?.node;
@@ -16,6 +17,7 @@ const mistakeCodes = /^UND_ERR_(?:INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_M
 
 export function factsOf(
   url: URL,
+  address: string | undefined,
   { method = 'GET' }: RequestInit,
   headers: Headers | undefined,
   isBodyUsed: RequestFacts['isBodyUsed'],
@@ -24,6 +26,7 @@ export function factsOf(
     method: method.toUpperCase(),
     hasIdempotencyKey: Boolean(headers?.get('idempotency-key')),
     resource: url.pathname + url.search,
+    address,
     isBodyUsed,
     session: headers?.get('mcp-session-id') ?? null,
   };
@@ -81,7 +84,9 @@ async function bodyOf(request: Request): Promise<RequestInit> {
 export function outcomeOfError(error: unknown, url: string, options: RequestInit, isUnsent: boolean): Outcome {
   const { name, cause } = Object(error);
   const code = String(cause?.code);
-  if (isUnreached(cause)) return 'connection';
+  const shortage = shortageOf(cause);
+  if (isUnreached(cause)) return shortage ?? 'connection';
+  if (shortage) return isUnsent ? shortage : 'cancelled';
   if (certificateCodes.test(code)) return 'certificate';
   if (mistakeCodes.test(code) || !isValid(url, options)) return 'cancelled';
   if (isUnsent) return /^https:/i.test(url) ? 'certificate' : 'connection';

@@ -11,13 +11,23 @@ export interface FollowingClient {
   follow(filter: InstanceFilter): ServiceView;
 }
 
+/** The instances of one service that match a filter. */
+export interface Selection {
+  readonly name: string;
+  readonly filter: InstanceFilter;
+  /** Selections with the same key have the same instances. */
+  readonly key: string;
+}
+
 /** The source of the instances for calls by name. */
 export interface InstanceSource {
   /** Returns a promise only while the first instances of the service are awaited. */
   instancesOf(
-    name: string,
+    selection: Selection,
     signal: AbortSignal | null | undefined,
   ): readonly InstanceRecord[] | Promise<readonly InstanceRecord[]>;
+  /** Returns the view that has the instances, unless it has been closed to make room. */
+  viewOf(selection: Selection): ServiceView | undefined;
   /** Returns the known instances of all services. */
   all(): readonly InstanceRecord[];
 }
@@ -30,42 +40,41 @@ interface Followed {
 }
 
 export function servicesInView(view: ServiceView): InstanceSource {
-  return { instancesOf: (name) => view.get(name), all: () => readableRecords(view) };
+  return { instancesOf: ({ name }) => view.get(name), viewOf: () => view, all: () => readableRecords(view) };
 }
 
 /** Follows each service from its first call until the client is closed, so that later calls need no member. */
 export class FollowedServices implements InstanceSource {
   readonly #client: FollowingClient;
-  readonly #filters: ReadonlyMap<string, InstanceFilter>;
   readonly #followed = new Map<string, Followed>();
   readonly #maxServices: number;
   #uses = 0;
 
-  constructor(
-    client: FollowingClient,
-    filters: Readonly<Record<string, InstanceFilter>>,
-    maxServices = defaultMaxServices,
-  ) {
+  constructor(client: FollowingClient, maxServices = defaultMaxServices) {
     this.#maxServices = maxServices;
     this.#client = client;
-    this.#filters = new Map(Object.entries(filters));
   }
 
-  instancesOf(name: string, signal: AbortSignal | null | undefined): ReturnType<InstanceSource['instancesOf']> {
-    const followed = this.#followed.get(name) ?? this.#follow(name);
+  instancesOf(selection: Selection, signal: AbortSignal | null | undefined): ReturnType<InstanceSource['instancesOf']> {
+    const { name, key } = selection;
+    const followed = this.#followed.get(key) ?? this.#follow(selection);
     followed.lastUse = ++this.#uses;
     return followed.view.revision === null ? this.#awaitInstances(name, followed, signal) : followed.view.get(name);
+  }
+
+  viewOf({ key }: Selection): ServiceView | undefined {
+    return this.#followed.get(key)?.view;
   }
 
   all(): readonly InstanceRecord[] {
     return [...this.#followed.values()].flatMap(({ view }) => readableRecords(view));
   }
 
-  #follow(name: string): Followed {
+  #follow({ name, filter, key }: Selection): Followed {
     this.#closeBeyond(this.#maxServices - 1);
-    const view = this.#client.follow({ ...this.#filters.get(name), services: [name] });
+    const view = this.#client.follow({ ...filter, services: [name] });
     const followed = { view, waiting: 0, lastUse: 0 };
-    this.#followed.set(name, followed);
+    this.#followed.set(key, followed);
     return followed;
   }
 
@@ -91,9 +100,9 @@ export class FollowedServices implements InstanceSource {
     const rank = ({ view, lastUse }: Followed): number =>
       view.revision === null || (view.state === 'live' && view.size === 0) ? 0 : lastUse;
     const idle = [...this.#followed].filter(([, { waiting }]) => waiting === 0);
-    for (const [name, { view }] of idle.sort(([, a], [, b]) => rank(a) - rank(b)).slice(0, surplus)) {
+    for (const [key, { view }] of idle.sort(([, a], [, b]) => rank(a) - rank(b)).slice(0, surplus)) {
       view.close();
-      this.#followed.delete(name);
+      this.#followed.delete(key);
     }
   }
 }

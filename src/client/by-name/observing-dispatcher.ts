@@ -4,6 +4,7 @@
  */
 
 import type { AttemptClock } from './attempt-clock.ts';
+import { type Dispatcher, globalKeys, globals } from './dispatchers.ts';
 
 type Abort = (reason: Error) => void;
 type Start = (control: Abort | { abort: Abort }, ...rest: unknown[]) => unknown;
@@ -14,24 +15,11 @@ interface Handler {
   onRequestStart?: Start;
 }
 
-interface Dispatcher {
-  readonly isMockActive?: boolean | undefined;
-  dispatch(options: { readonly body?: unknown }, handler: Handler): boolean;
-}
-
 /** A larger chunk of a body is written in pieces of this size, so that its progress can be seen. */
 const pieceBytes = 65_536;
 
-/** The keys under which undici keeps the global dispatcher for each form of handler. */
-const globalKeys = {
-  onConnect: Symbol.for('undici.globalDispatcher.1'),
-  onRequestStart: Symbol.for('undici.globalDispatcher.2'),
-};
-
-const globals = globalThis as unknown as Record<symbol, Dispatcher | undefined>;
-
 /** Observes one attempt, and leaves the sending to the program's dispatcher or to the global one. */
-export class ObservingDispatcher implements Dispatcher {
+export class ObservingDispatcher implements Dispatcher<Handler> {
   readonly #own: Dispatcher | undefined;
   readonly #clock: AttemptClock | undefined;
   #state: 'unknown' | 'connecting' | 'sent' | 'withdrawn' = 'unknown';

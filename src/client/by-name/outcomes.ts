@@ -1,4 +1,4 @@
-import type { CallFailure } from '../../model/causes/call-reports.ts';
+import type { CallerShortage, CallFailure } from '../../model/causes/call-reports.ts';
 
 /**
  * How an attempt has ended. A number is the status of the instance's response. Otherwise:
@@ -7,12 +7,26 @@ import type { CallFailure } from '../../model/causes/call-reports.ts';
  * - `misdirected`: another service has the address now, and its `serve` has refused the request
  * - `reset`: an open connection has ended before the response
  * - `timeout`: the instance has not responded in time on an open connection
+ * - `descriptors`, `ports` and `memory`: no connection was made, because the caller itself lacks these
  * - `cancelled`: the caller has given up or made a mistake, which says nothing about the instance
  */
-export type Outcome = number | 'connection' | 'certificate' | 'misdirected' | 'reset' | 'timeout' | 'cancelled';
+export type Outcome =
+  | number
+  | CallerShortage
+  | 'connection'
+  | 'certificate'
+  | 'misdirected'
+  | 'reset'
+  | 'timeout'
+  | 'cancelled';
+
+export function isShortage(outcome: Outcome | CallFailure | undefined): outcome is CallerShortage {
+  return outcome === 'descriptors' || outcome === 'ports' || outcome === 'memory';
+}
 
 /** Whether no program has seen the request, so that any request may be sent again. */
 export function isUnseen(outcome: Outcome): boolean {
+  if (isShortage(outcome)) return true;
   return outcome === 'connection' || outcome === 'certificate' || outcome === 'misdirected';
 }
 
@@ -27,7 +41,8 @@ export function isErrorStatus(outcome: Outcome): boolean {
 }
 
 /** Returns the kind of failure for a report. The status 429 is no failure, because it can be meant for this caller. */
-export function failureOf(outcome: Outcome): CallFailure | undefined {
+export function failureOf(outcome: Outcome): CallFailure | CallerShortage | undefined {
+  if (isShortage(outcome)) return outcome;
   if (outcome === 'misdirected') return 'connection';
   return isUnseen(outcome) || isUnserved(outcome) || outcome === 500 ? (String(outcome) as CallFailure) : undefined;
 }

@@ -1,22 +1,32 @@
 /**
- * Finds the instances that answer 500 or 429 while their siblings work. Each response takes constant time, however many
- * instances the service has.
+ * Decides from the outcomes of attempts which instances of a service are paused. Each outcome takes constant time,
+ * however many instances the service has.
  */
+
+import type { CircuitBreaker } from './circuit-breaker.ts';
+import { CusumTest, Evidence } from './cusum.ts';
+import { FailingRequests } from './failing-requests.ts';
+import { isErrorStatus, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
 const windowSize = 5;
 const errorsOfOutlier = 3;
-const maxFailingRequests = 100;
 
-/** Stands for an instance in `#failingAt` once a request has failed at two of them. */
-const everywhere = Symbol('everywhere');
+/** An instance that has failed all its requests after this many early ends of a pause is really broken. */
+const maxEarlyEnds = 3;
 
 /** The latest responses of one registration. */
 export class RecentResponses {
-  /** One bit for each of the last five responses that count. It is set for an error. */
+  /** One bit for each of the last five requests that were served. It is set for the status 500 or 429. */
   #bits = 0;
-  /** Whether the latest response was an error, even one that does not count. */
+  /** Whether the latest request that was served has got one of these statuses. */
   hasJustFailed = false;
   isOutlier = false;
+  latest: Outcome | undefined;
+  /** How often a pause has ended early since a request last worked. */
+  earlyEnds = 0;
+  /** The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs. */
+  readonly ofErrors = new Evidence();
+  readonly ofUnserved = new Evidence();
 
   get errors(): number {
     let count = 0;
@@ -29,13 +39,21 @@ export class RecentResponses {
   }
 }
 
+export interface JudgedInstance {
+  readonly breaker: CircuitBreaker;
+  readonly responses: RecentResponses;
+}
+
 export class OutlierDetector {
   #siblings: ReadonlySet<RecentResponses> = new Set();
   /** How many of the siblings have a recent error, and how many are outliers. */
   #withErrors = 0;
   #outliers = 0;
-  /** Where each request has got an error since it last worked, with the oldest request first. */
-  readonly #failingAt = new Map<string, RecentResponses | typeof everywhere>();
+  readonly #failingRequests = new FailingRequests();
+  readonly #errorTest = new CusumTest();
+  readonly #unservedTest = new CusumTest();
+  /** The paused instances that accept connections. Bad requests may have caused their failures. */
+  readonly #doubted = new Map<RecentResponses, CircuitBreaker>();
 
   /** Takes the instances that may get calls. */
   update(siblings: readonly RecentResponses[]): void {
@@ -43,46 +61,82 @@ export class OutlierDetector {
     this.#withErrors = 0;
     this.#outliers = 0;
     for (const each of siblings) this.#count(each, 1);
-  }
-
-  /** Whether a request has failed only at this instance so far. Another instance then shows which of the two is at fault. */
-  isOnlySuspect(request: string, responses: RecentResponses): boolean {
-    return this.#failingAt.size > 0 && this.#failingAt.get(request) === responses;
+    this.#errorTest.update(siblings.map(({ ofErrors }) => ofErrors));
+    this.#unservedTest.update(siblings.map(({ ofUnserved }) => ofUnserved));
+    for (const each of this.#doubted.keys()) if (!this.#siblings.has(each)) this.#doubted.delete(each);
   }
 
   /**
-   * Notes a response, and decides whether its instance is an outlier.
    * @param request the method, the path and the query
+   * @returns whether the instance is a suspect, whose next failure could be enough for a pause
    */
-  note(responses: RecentResponses, request: string, isError: boolean): void {
+  note(instance: JudgedInstance, request: string, outcome: Outcome, nowMs: number): boolean {
+    const { breaker, responses } = instance;
+    // An instance that is full answers 503 between its other responses, whereas a broken one answers nothing else.
+    if (outcome === 503 && isServed(responses.latest)) this.#endDoubtfulPauses();
+    responses.latest = outcome;
+    let isSuspect = false;
+    if (isUnseen(outcome)) breaker.trip(nowMs);
+    else if (isUnserved(outcome)) isSuspect = this.#noteUnserved(instance, nowMs);
+    // An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
+    else if (!(responses.isOutlier && breaker.isPaused(nowMs)))
+      isSuspect = this.#noteServed(instance, request, isErrorStatus(outcome), nowMs);
+    if (breaker.isTripped && !isUnseen(outcome) && this.#siblings.has(responses)) this.#doubted.set(responses, breaker);
+    else if (this.#doubted.size > 0) this.#doubted.delete(responses);
+    return isSuspect;
+  }
+
+  #noteUnserved({ breaker, responses }: JudgedInstance, nowMs: number): boolean {
+    // The failures of a paused instance would raise the rate at which its siblings are judged.
+    const isSuspect = !breaker.isTripped && this.#unservedTest.note(responses.ofUnserved, true);
+    breaker.failed(nowMs, responses.ofUnserved.isEnough);
+    return isSuspect;
+  }
+
+  #noteServed({ breaker, responses }: JudgedInstance, request: string, isError: boolean, nowMs: number): boolean {
     responses.hasJustFailed = isError;
-    const isBadRequest = this.#noteRequest(responses, request, isError);
-    if (isBadRequest || !this.#siblings.has(responses)) return;
+    if (!isError) responses.earlyEnds = 0;
+    this.#unservedTest.note(responses.ofUnserved, false);
+    const isBadRequest = this.#failingRequests.note(responses, request, isError);
+    const isSuspect = !isBadRequest && this.#siblings.has(responses) && this.#judge(responses, isError);
+    if (!responses.isOutlier) breaker.reset();
+    else if (isError || !breaker.isTripped) breaker.trip(nowMs);
+    return isSuspect;
+  }
+
+  #judge(responses: RecentResponses, isError: boolean): boolean {
+    const isSuspect = this.#errorTest.note(responses.ofErrors, isError);
     this.#count(responses, -1);
     responses.add(isError);
     const others = this.#siblings.size - 1;
     const doOthersWork = others > 0 && 2 * (others - this.#withErrors) >= others;
     const hasRoom = 2 * (this.#outliers + 1) <= this.#siblings.size;
-    responses.isOutlier = responses.errors >= errorsOfOutlier && doOthersWork && hasRoom;
+    const isImprobable = responses.errors >= errorsOfOutlier && responses.ofErrors.isEnough;
+    responses.isOutlier = isImprobable && doOthersWork && hasRoom;
     this.#count(responses, 1);
+    return isSuspect;
   }
 
-  /** @returns whether the request fails at several instances, so that its error says nothing about one of them */
-  #noteRequest(responses: RecentResponses, request: string, isError: boolean): boolean {
-    if (!isError) {
-      if (this.#failingAt.size > 0) this.#failingAt.delete(request);
-      return false;
+  /** A burst of bad requests can pause a healthy instance. That costs calls only when the others cannot carry its load. */
+  #endDoubtfulPauses(): void {
+    for (const [responses, breaker] of this.#doubted) {
+      if (responses.earlyEnds >= maxEarlyEnds) continue;
+      responses.earlyEnds++;
+      breaker.reset();
+      if (responses.isOutlier) this.#outliers--;
+      responses.isOutlier = false;
+      responses.ofErrors.sum = 0;
+      responses.ofUnserved.sum = 0;
     }
-    const isCommon = (this.#failingAt.get(request) ?? responses) !== responses;
-    this.#failingAt.delete(request);
-    this.#failingAt.set(request, isCommon ? everywhere : responses);
-    const [oldest = ''] = this.#failingAt.keys();
-    if (this.#failingAt.size > maxFailingRequests) this.#failingAt.delete(oldest);
-    return isCommon;
+    this.#doubted.clear();
   }
 
   #count({ errors, isOutlier }: RecentResponses, sign: 1 | -1): void {
     if (errors > 0) this.#withErrors += sign;
     if (isOutlier) this.#outliers += sign;
   }
+}
+
+function isServed(outcome: Outcome | undefined): boolean {
+  return typeof outcome === 'number' && !isUnserved(outcome);
 }

@@ -4,6 +4,7 @@
  */
 
 import {
+  type CallerShortage,
   type CallFailure,
   type CallingService,
   type CallReport,
@@ -16,6 +17,8 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { AttemptListener, Balancer, Target } from './balancer.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
+import { isShortage } from './outcomes.ts';
+import { CompatibleSender } from './report-sender.ts';
 
 /** An older member, or a token without the right, would refuse the next report too. */
 const quietAfterRefusalMs = 300_000;
@@ -43,6 +46,8 @@ class Tally {
   #carried = 0;
   #failure: CallFailure | undefined;
   #failedAtMs = 0;
+  #unsent = 0;
+  #shortage: CallerShortage | undefined;
   /** The time of the latest failure that an earlier report has had. */
   #reportedMs = 0;
   /** A caller that calls seldom repeats its report until this time, so that the alarm lasts until its next call. */
@@ -67,6 +72,11 @@ class Tally {
     this.#failedAtMs = nowMs;
   }
 
+  lacked(shortage: CallerShortage): void {
+    this.#unsent++;
+    this.#shortage = shortage;
+  }
+
   get carriesOver(): boolean {
     return this.#carried > 0;
   }
@@ -88,10 +98,12 @@ class Tally {
     const carried = isListed && (isAvoided || this.#failures > 0 || this.repeats(nowMs)) ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
     this.#carried = isListed && nowMs - this.#failedAtMs <= maxGapMs ? this.#failuresInARow : 0;
+    const lacks = this.#unsent > 0 && { unsent: this.#unsent, shortage: this.#shortage };
+    this.#unsent = 0;
     this.#calls = 0;
     this.#failures = 0;
     const { name, id, lease_id } = record;
-    return { name, id, lease_id, calls, failures, ...(failures > 0 && { failure: this.#failure }) };
+    return { name, id, lease_id, calls, failures, ...(failures > 0 && { failure: this.#failure }), ...lacks };
   }
 }
 
@@ -105,14 +117,14 @@ export class Reporter implements AttemptListener {
   /** The counted services that were called since the last report, or whose report is repeated. A timer runs only while there is one. */
   readonly #due = new Map<Balancer, Tallies>();
   #quietUntilMs = Number.NEGATIVE_INFINITY;
-  /** Reports before this time have only the kinds of failure that 0.5.0 knows. */
-  #olderUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #sender: CompatibleSender;
 
   constructor(settings: ReporterSettings) {
     this.#settings = settings;
+    this.#sender = new CompatibleSender((report) => settings.send(report), quietAfterRefusalMs);
   }
 
-  note(balancer: Balancer, target: Target, failure: CallFailure | undefined): void {
+  note(balancer: Balancer, target: Target, failure: CallFailure | CallerShortage | undefined): void {
     let tallies = this.#counted.get(balancer);
     if ((!tallies && !failure) || !this.#settings.caller()) return;
     // Only its own region can judge a copy. A call to a copy still shows that the service is called.
@@ -126,7 +138,8 @@ export class Reporter implements AttemptListener {
     if (isCopy) return;
     const tally = tallies.get(target.breaker) ?? new Tally(target);
     tallies.set(target.breaker, tally);
-    if (failure) tally.failed(failure, this.#settings.facilities.monotonicMs());
+    if (isShortage(failure)) tally.lacked(failure);
+    else if (failure) tally.failed(failure, this.#settings.facilities.monotonicMs());
     else tally.worked();
   }
 
@@ -143,26 +156,10 @@ export class Reporter implements AttemptListener {
     const caller = this.#settings.caller();
     if (!caller || counts.length === 0 || nowMs < this.#quietUntilMs) return;
     try {
-      await this.#send(caller, worstOf(counts), nowMs);
+      await this.#sender.send({ caller, instances: worstOf(counts) }, nowMs);
     } catch (error) {
       if (error instanceof RegistryError && !error.retryable) this.#quietUntilMs = nowMs + quietAfterRefusalMs;
     }
-  }
-
-  /** A member or a gateway of 0.5.0 refuses a whole report for one kind of failure that it does not know. */
-  async #send(caller: CallingService, instances: readonly InstanceCalls[], nowMs: number): Promise<void> {
-    if (nowMs >= this.#olderUntilMs) {
-      try {
-        await this.#settings.send({ caller, instances });
-        return;
-      } catch (error) {
-        const isInvalid = error instanceof RegistryError && error.code === 'validation_error';
-        if (!isInvalid || !instances.some(({ failure }) => failure && failure in olderKinds)) throw error;
-        this.#olderUntilMs = nowMs + quietAfterRefusalMs;
-      }
-    }
-    const older = instances.map(withOlderKind);
-    if (older.some(({ failures }) => failures > 0)) await this.#settings.send({ caller, instances: older });
   }
 
   #take(balancer: Balancer, tallies: Tallies, nowMs: number): InstanceCalls[] {
@@ -170,20 +167,18 @@ export class Reporter implements AttemptListener {
     for (const [breaker, tally] of tallies) if (!tally.carriesOver) tallies.delete(breaker);
     if (tallies.size === 0) this.#counted.delete(balancer);
     if ([...tallies.values()].some((tally) => tally.repeats(nowMs))) this.#schedule(balancer, tallies);
-    return counts.some(({ failures }) => failures > 0) ? counts.filter(({ calls }) => calls > 0) : [];
+    return counts.some((each) => troubleOf(each) > 0) ? counts.filter(({ calls, unsent }) => calls > 0 || unsent) : [];
   }
 }
 
-/** What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure. */
-const olderKinds: Partial<Record<CallFailure, CallFailure | null>> = {
-  certificate: 'connection',
-  reset: 'connection',
-  500: null,
-};
+function troubleOf({ failures, unsent = 0 }: InstanceCalls): number {
+  return failures + unsent;
+}
 
-function withOlderKind({ failure, ...counts }: InstanceCalls): InstanceCalls {
-  const older = failure && (failure in olderKinds ? olderKinds[failure] : failure);
-  return older ? { ...counts, failure: older } : { ...counts, failures: 0 };
+function sumOf(one: InstanceCalls, other: InstanceCalls): InstanceCalls {
+  const unsent = (one.unsent ?? 0) + (other.unsent ?? 0);
+  const [calls, failures] = [one.calls + other.calls, one.failures + other.failures];
+  return { ...one, ...other, calls, failures, ...(unsent > 0 && { unsent }) };
 }
 
 /** Names each instance once. Several balancers can have called the same instance. */
@@ -192,10 +187,9 @@ function worstOf(counts: readonly InstanceCalls[]): InstanceCalls[] {
   for (const each of counts) {
     const key = `${each.name}/${each.id}`;
     const known = merged.get(key);
-    if (known?.lease_id === each.lease_id)
-      merged.set(key, { ...known, ...each, calls: known.calls + each.calls, failures: known.failures + each.failures });
+    if (known?.lease_id === each.lease_id) merged.set(key, sumOf(known, each));
     // A report exists only because of failures, so a registration without any does not replace one that has some.
-    else if (!known || each.failures > 0) merged.set(key, each);
+    else if (!known || troubleOf(each) > 0) merged.set(key, each);
   }
-  return [...merged.values()].sort((a, b) => b.failures - a.failures).slice(0, maxReportedInstances);
+  return [...merged.values()].sort((a, b) => troubleOf(b) - troubleOf(a)).slice(0, maxReportedInstances);
 }

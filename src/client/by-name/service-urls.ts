@@ -1,11 +1,26 @@
 /** Decides which URLs belong to a service, and translates the URL of an instance into one of its service. */
 
+import { RecentMap } from '../../base/recent-map.ts';
 import { meantByName } from '../../model/consul/spellings.ts';
 import { invalidParameter, RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { nameQuestion } from '../../model/validation/meant-name.ts';
 
 const serviceName = /^[a-z0-9-]+$/;
+
+/** At least half of this many addresses are remembered. */
+const maxAddresses = 40_000;
+
+/** The path of a remembered address is found only if it has fewer segments than this. */
+const maxBaseSegments = 16;
+
+/** A URL that has the address of an instance. */
+export interface Link {
+  /** The same URL with the name of the service. */
+  readonly url: URL;
+  /** The registered address of the instance. */
+  readonly address: string;
+}
 
 /** Returns whether a URL has the form of an ordinary address. Any other host never goes to DNS. */
 export function isAddress({ hostname, port }: URL): boolean {
@@ -38,20 +53,50 @@ export function toServiceUrl(url: URL, name: string, address: string): URL | und
 }
 
 /**
- * Returns a link to one of the instances as a URL of its service. The longest registered path wins.
+ * Finds the instance that a URL leads to. The longest registered path wins.
  * @throws RegistryError `invalid_parameter` if several services have the address, as they can after a crash
  */
-export function resolveLink(link: URL, records: readonly InstanceRecord[], type: string): URL | undefined {
+export function resolveLink(link: URL, records: readonly InstanceRecord[], type: string): Link | undefined {
   // The test of the text spares most instances the parsing of their address. An IPv6 address has several spellings.
   const host = link.hostname.startsWith('[') ? '[' : link.host;
   const found = records
     .filter(({ interfaces }) => interfaces[type]?.toLowerCase().includes(host))
     .filter((each) => !each.consul_name || meantByName(records.filter(({ name }) => name === each.name)).includes(each))
-    .flatMap(({ name, interfaces }) => toServiceUrl(link, name, interfaces[type] ?? '') ?? [])
-    .sort((a, b) => a.pathname.length - b.pathname.length);
-  const [best] = found;
-  const rival = found.find(({ host, pathname }) => pathname === best?.pathname && host !== best.host);
+    .map(({ name, interfaces }) => [interfaces[type] ?? '', name] as const);
+  const [best, ...others] = linksAmong(link, found);
+  const rival = others.find(({ url }) => url.pathname === best?.url.pathname && url.host !== best.url.host);
   if (!best || !rival) return best;
-  const message = `The services '${best.host}' and '${rival.host}' both have the address ${link.host}. Begin the URL with the name of the service that you mean.`;
+  const message = `The services '${best.url.host}' and '${rival.url.host}' both have the address ${link.host}. Begin the URL with the name of the service that you mean.`;
   throw invalidParameter('url', message);
+}
+
+/** Remembers which service has had each address last, because a link outlives its instance, as in a rolling restart. */
+export class KnownAddresses {
+  /** The key is the origin and the path of the address, without a slash at its end. */
+  readonly #known = new RecentMap<string, readonly [address: string, name: string]>(maxAddresses);
+
+  add(name: string, address: string): void {
+    if (!URL.canParse(address)) return;
+    const { origin, pathname } = new URL(address);
+    this.#known.set(origin + pathname.replace(/\/$/, ''), [address, name]);
+  }
+
+  resolve(link: URL): Link | undefined {
+    const segments = link.pathname.split('/', maxBaseSegments);
+    const bases = segments.map((_, at) => link.origin + segments.slice(0, at + 1).join('/'));
+    return linksAmong(
+      link,
+      bases.flatMap((base) => [this.#known.get(base)].filter((each) => each !== undefined)),
+    )[0];
+  }
+}
+
+/** Returns the link for each address above the URL, with the longest address first. */
+function linksAmong(link: URL, instances: readonly (readonly [address: string, name: string])[]): Link[] {
+  return instances
+    .flatMap(([address, name]) => {
+      const url = toServiceUrl(link, name, address);
+      return url ? { url, address } : [];
+    })
+    .sort((a, b) => a.url.pathname.length - b.url.pathname.length);
 }

@@ -12,6 +12,7 @@ import { progressMs, silenceMs } from '../calls/watches.ts';
 import { AwaitedInstances } from './awaited-instances.ts';
 import { ChangeFeed, type RecordChange, type ViewChange } from './change-feed.ts';
 import { CopyTimes } from './copy-times.ts';
+import { allInstances } from './lookups.ts';
 import { checkedEnvironment, ownFilterOf } from './own-environment.ts';
 import { ReportedRecords } from './reported-records.ts';
 import { Rotation } from './rotation.ts';
@@ -82,6 +83,8 @@ export type ViewState = 'starting' | 'live' | 'stale' | 'failed' | 'closed';
  */
 export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly #calls: RegistryCalls;
+  readonly #filter: InstanceFilter;
+  readonly #environment: Environment | undefined;
   readonly #contents: ViewContents;
   readonly #awaited: AwaitedInstances;
   /** Reads return the last known state for this many milliseconds while no member can be reached. */
@@ -120,6 +123,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       throw invalidParameter('keepMs', 'keepMs must be a number of milliseconds, 0 or more.', keepMs);
     }
     this.#calls = calls;
+    this.#filter = filter;
+    this.#environment = environment;
     this.#rotation = new Rotation(calls.facilities.random);
     const own = environment && ownFilterOf(filter, environment);
     const unfiltered = own ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }) : undefined;
@@ -250,6 +255,19 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    */
   pick(name: string, noFilter?: never): InstanceRecord | null {
     return this.#rotation.choose(this.get(name, noFilter));
+  }
+
+  /**
+   * Requests the instances of one service that match the filter of the view. The view itself does not change.
+   * @internal
+   */
+  async readAgain(name: string, timeoutMs: number): Promise<readonly InstanceRecord[]> {
+    if (this.#filter.services && !this.#filter.services.includes(name)) return [];
+    const options = { timeoutMs: Math.min(timeoutMs, this.#calls.timeoutMs), signal: this.#end.signal };
+    const lookup = { filter: { ...this.#filter, services: [name] }, environment: this.#environment, options };
+    const records: InstanceRecord[] = [];
+    for await (const record of allInstances(this.#calls, lookup)) records.push(record);
+    return records;
   }
 
   /**

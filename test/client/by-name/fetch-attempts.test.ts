@@ -54,10 +54,9 @@ test("only a marked instance gets the service header, and never the program's va
   const given = { 'Manifest-Service': 'shop', other: 'kept' };
   expect(await textOf(call('http://billing/', { headers: given }))).toBe('undefined kept');
   await replaceFirst(client, await listening(echo), marked);
+  await vi.waitFor(async () => expect(await textOf(call('http://billing/'))).toContain('production'), patienceMs);
   for (const headers of [given, new Headers(given), { other: 'kept' }, [['other', 'kept']]])
-    expect(await textOf(fetchByName(client, { zone: 'first' })('http://billing/', { headers }))).toBe(
-      'billing/production kept',
-    );
+    expect(await textOf(call('http://billing/', { headers }))).toBe('billing/production kept');
 });
 
 test.each([

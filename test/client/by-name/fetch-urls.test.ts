@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
 import { servedAsKey, serviceHeader } from '../../../src/model/served-as.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { billing, type Handler, listening, post, replaceFirst, textOf } from './billing.ts';
 
 /** Redirects to the parameter `to`, or else responds with what it has received. */
@@ -54,14 +55,14 @@ test('a call follows at most 20 redirects', async () => {
   expect(seen).toHaveLength(21);
 });
 
-test("a returned Location below the instance's address is a URL of the service", async () => {
+test('a returned Location leads to the instance that has sent it', async () => {
   const { call, origin } = await belowBasePath();
   const locations = [
     await call(via('/base/7?x#y', 201), post),
     await call(via(`${origin}/base`, 307), post),
     await call(via('/basement'), { redirect: 'manual' }),
   ].map((response) => response.clone().headers.get('location'));
-  expect(locations).toEqual(['http://billing/7?x#y', 'http://billing/', `${origin}/basement`]);
+  expect(locations).toEqual([`${origin}/base/7?x#y`, `${origin}/base`, `${origin}/basement`]);
 });
 
 test('a relative Location stays as it is if it means the same for the service, so that a gateway can pass it on', async () => {
@@ -99,6 +100,44 @@ test("an instance's address is a URL of its service, unless another service has 
   await client.register({ name: 'reports', version: '1.0.0', interfaces: { REST: `${origin}/base` } });
   await textOf(call('http://reports/'));
   await expect(call(link)).rejects.toThrow('both have the address');
+});
+
+test('a redirect reaches the instance that it means, and keeps the credentials at a sibling', async () => {
+  const { client, add } = await billing('closed');
+  const origins: string[] = [];
+  for (const id of ['0', '1', '2']) {
+    const origin = await listening((response, { url, headers }) => {
+      const location = { '/own': `${origin}/result`, '/relative': 'result', '/shard': `${origins[0]}/result` }[
+        url ?? ''
+      ];
+      if (location) response.writeHead(303, { location: `${location}?from=${id}` }).end();
+      else response.end(`${url} at ${id} with ${headers.authorization}`);
+    });
+    origins.push(origin);
+    await add(id, 'closed', { name: 'reports', interfaces: { REST: origin } });
+  }
+  const call = fetchByName(client);
+  for (const path of ['own', 'relative', 'shard']) {
+    const texts: string[] = [];
+    for (const _ of origins)
+      texts.push(await textOf(call(`http://reports/${path}`, { headers: { authorization: 'key' } })));
+    expect(texts.sort()).toEqual([0, 1, 2].map((id) => `/result?from=${id} at ${path === 'shard' ? 0 : id} with key`));
+  }
+  const location = (await call('http://reports/own', post)).headers.get('location') ?? '';
+  for (const _ of origins) expect(await textOf(call(location))).toContain(` at ${location.at(-1)} `);
+});
+
+test('a link to an instance that refuses connections or has gone continues by name', async () => {
+  const { client, call } = await billing('closed');
+  const link = `${(await client.getInstances('billing', { instance_id: 'first' }))[0]?.interfaces.REST}/page/2`;
+  await textOf(call('http://billing/'));
+  expect(await textOf(call(link, post))).toBe('second');
+  const follow = vi.spyOn(client, 'follow');
+  const other = fetchByName(client, { filters: { billing: { version: '>0' } } });
+  await textOf(other('http://billing/'));
+  await client.deregister({ name: 'billing', id: 'first' });
+  await vi.waitFor(() => expect(follow.mock.results[0]?.value.size).toBe(1), patienceMs);
+  expect(await textOf(other(link, post))).toBe('second');
 });
 
 test('encoded dots stay below the base path', async () => {

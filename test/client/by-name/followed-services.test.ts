@@ -10,8 +10,8 @@ test('a service beyond the limit closes no awaited view, but an empty one, or el
     follow.mock.calls.flatMap(([filter], index) =>
       follow.mock.results[index]?.value.state === 'closed' ? [] : filter?.services,
     );
-  const services = new FollowedServices(client, {}, 2);
-  const use = (name: string) => services.instancesOf(name, undefined);
+  const services = new FollowedServices(client, 2);
+  const use = (name: string) => services.instancesOf({ name, filter: {}, key: name }, undefined);
   expect(await Promise.all(['a', 'b', 'c'].map(use))).toMatchObject([[{ id: 'a' }], [{ id: 'b' }], [{ id: 'c' }]]);
   expect(open()).toHaveLength(2);
   const [older = ''] = open();

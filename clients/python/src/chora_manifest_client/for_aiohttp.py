@@ -14,10 +14,18 @@ import aiohttp
 from yarl import URL
 
 from .by_name.called_services import CalledServices, Registry, ServiceFilters
-from .by_name.failures import NoInstanceError, classify_response, describe_refusal
-from .by_name.outcomes import Outcome
+from .by_name.failures import (
+    NoInstanceError,
+    classify_broken_connection,
+    classify_failed_connect,
+    classify_response,
+    describe_refusal,
+)
+from .by_name.outcomes import SHORTAGES, UNSEEN, Outcome
+from .by_name.proxies import is_own_proxy
+from .by_name.shortages import describe_shortage
 from .by_name.stalls import get_stall_detector
-from .by_name.target import has_location
+from .by_name.target import Target, has_location
 from .by_name.witness import ReportAs
 from .served_as import SERVICE_HEADER
 
@@ -66,8 +74,8 @@ class ServiceMiddleware:
         # The library's own header is the very string of the URL. An equal string comes from the program, and is kept.
         is_default_host = host is authority
         is_stream = not isinstance(request.body, (bytes, aiohttp.BytesPayload))
-        # The session has chosen its proxy for the name of the service, and not for an instance.
-        request.proxy = None
+        if request.proxy and not is_own_proxy(str(request.proxy)):
+            request.proxy = None
         stalls = get_stall_detector()
         call = await self._services.begin_async(
             named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers
@@ -90,13 +98,16 @@ class ServiceMiddleware:
                 try:
                     response = await handler(request)
                 except Exception as error:
-                    outcome = _classify(error)
+                    outcome = _classify(error, target)
                     # The library reads the body as soon as it has a connection.
-                    is_stream_used = is_stream and outcome not in ("connection", "certificate")
+                    is_stream_used = is_stream and outcome not in UNSEEN
                     # Any other error, such as the timeout ``total``, ends all attempts.
                     call.is_final = is_stream_used or not isinstance(error, aiohttp.ClientError)
-                    if stalls.repeats_after(call, outcome, began_at):
+                    if stalls.repeats_after(call, outcome, began_at) or await self._services.resumes_async(call):
                         continue
+                    # The text of this error ends with ``strerror``.
+                    if outcome in SHORTAGES and isinstance(error, aiohttp.ClientConnectorError):
+                        error.strerror = describe_shortage(outcome, target, error.os_error)
                     # After these errors, the session would repeat the whole call, even a PUT. It lets their base class pass.
                     if isinstance(error, _REPEATED_BY_SESSION) and not isinstance(error, aiohttp.ClientConnectorError):
                         raise aiohttp.ClientConnectionError(str(error)) from error
@@ -107,7 +118,7 @@ class ServiceMiddleware:
                 if not repeats and outcome != "misdirected":
                     break
                 response.release()
-                if not repeats:
+                if not (repeats or await self._services.resumes_async(call)):
                     raise aiohttp.ClientConnectionError(describe_refusal(target))
         finally:
             stalls.leave()
@@ -117,21 +128,23 @@ class ServiceMiddleware:
             if call.target.mark:
                 headers.popall(SERVICE_HEADER, None)
         if has_location(response.status) and "location" in response.headers:
-            _set_location(response, self._services.named_location(target, host, str(url), response.headers["location"]))
+            location = self._services.named_location(target, host, str(url), response.status, response.headers["location"])
+            _set_location(response, location)
         return response
 
 
-def _classify(error: Exception) -> Outcome:
+def _classify(error: Exception, target: Target) -> Outcome:
     if isinstance(error, (aiohttp.ClientSSLError, aiohttp.ServerFingerprintMismatch)):
         return "certificate"
     if isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)):
-        return "connection"
+        return classify_failed_connect(error, target)
     if isinstance(error, asyncio.TimeoutError):
         return "timeout"
     # In this way the library wraps an error of the program's own stream.
     if type(error) is aiohttp.ClientConnectionError and not isinstance(error.__cause__, (OSError, type(None))):
         return "cancelled"
-    return "reset" if isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError)) else "cancelled"
+    is_broken = isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError))
+    return classify_broken_connection(error, target) if is_broken else "cancelled"
 
 
 def _set_location(response: aiohttp.ClientResponse, location: str) -> None:

@@ -14,13 +14,23 @@ from urllib.parse import urlsplit
 
 import requests
 from requests.adapters import DEFAULT_POOLSIZE, HTTPAdapter
+from requests.utils import select_proxy
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
 
 from .by_name.call import Call
 from .by_name.called_services import CalledServices, Registry, ServiceFilters
-from .by_name.failures import NoInstanceError, classify_failed_connect, classify_response, describe_refusal, list_causes
-from .by_name.outcomes import Outcome
-from .by_name.target import has_location
+from .by_name.failures import (
+    NoInstanceError,
+    classify_broken_connection,
+    classify_failed_connect,
+    classify_response,
+    describe_refusal,
+    list_causes,
+)
+from .by_name.outcomes import SHORTAGES, Outcome
+from .by_name.proxies import is_own_proxy
+from .by_name.shortages import describe_shortage
+from .by_name.target import Target, has_location
 from .by_name.upload import PIECE_BYTES, Upload
 from .by_name.witness import ReportAs
 from .served_as import SERVICE_HEADER
@@ -70,7 +80,9 @@ class ServiceAdapter(HTTPAdapter):
         cert: Any = None,
         proxies: Any = None,
     ) -> requests.Response:
-        """Ignores ``proxies``, because the session has chosen them for the name of the service and not for an instance."""
+        """Uses a proxy only if the program has passed it for the URL of the service."""
+        proxy = select_proxy(request.url or "", proxies) if proxies else None
+        own_proxies = {"all": proxy} if proxy and is_own_proxy(proxy) else {}
         named = urlsplit(request.url or "")
         headers = request.headers
         call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, request.method or "", headers)
@@ -84,6 +96,7 @@ class ServiceAdapter(HTTPAdapter):
                 headers = headers.copy()
                 for name in (SERVICE_HEADER, "Proxy-Authorization") if proxies else (SERVICE_HEADER,):
                     headers.pop(name, None)
+            outcome: Outcome
             while True:
                 target = call.target
                 attempt.url = url = target.url(call.path, call.query)
@@ -91,10 +104,13 @@ class ServiceAdapter(HTTPAdapter):
                 if target.mark:
                     attempt.headers[SERVICE_HEADER] = target.mark
                 try:
-                    response = super().send(attempt, stream, timeout, verify, cert, {})
+                    response = super().send(attempt, stream, timeout, verify, cert, own_proxies)
                 except requests.RequestException as error:
-                    if call.repeats_after("cancelled" if getattr(attempt.body, "has_failed", False) else _classify(error)):
+                    outcome = "cancelled" if getattr(attempt.body, "has_failed", False) else _classify(error, target)
+                    if call.repeats_after(outcome) or self._services.resumes(call):
                         continue
+                    if outcome in SHORTAGES:
+                        raise requests.ConnectionError(describe_shortage(outcome, target, error), request=request) from error
                     # A program that sends the error's request again must get the name and the body that it has passed.
                     error.request = request
                     raise
@@ -103,7 +119,7 @@ class ServiceAdapter(HTTPAdapter):
                 if not repeats and outcome != "misdirected":
                     break
                 response.close()
-                if not repeats:
+                if not (repeats or self._services.resumes(call)):
                     raise requests.ConnectionError(describe_refusal(target), request=request)
         finally:
             call.end()
@@ -111,7 +127,7 @@ class ServiceAdapter(HTTPAdapter):
         response.request, response.url = request, request.url or ""
         if has_location(response.status_code) and "location" in response.headers:
             host, location = headers.get("host", ""), response.headers["location"]
-            response.headers["Location"] = self._services.named_location(target, host, url, location)
+            response.headers["Location"] = self._services.named_location(target, host, url, response.status_code, location)
         return response
 
 
@@ -137,14 +153,14 @@ def _read_chunks(stream: Any) -> Iterator[bytes]:
         yield chunk.encode() if isinstance(chunk, str) else chunk
 
 
-def _classify(error: Exception) -> Outcome:
+def _classify(error: Exception, target: Target) -> Outcome:
     causes = list_causes(error)
     if any(isinstance(each, (NewConnectionError, ConnectTimeoutError)) or _arose_in_connect(each) for each in causes):
-        return classify_failed_connect(error)
+        return classify_failed_connect(error, target)
     # The library reports a timeout during the upload as a broken connection.
     if any(isinstance(each, (requests.Timeout, socket.timeout)) for each in causes):
         return "timeout"
-    return "reset" if isinstance(error, requests.ConnectionError) else "cancelled"
+    return classify_broken_connection(error, target) if isinstance(error, requests.ConnectionError) else "cancelled"
 
 
 def _arose_in_connect(error: BaseException) -> bool:

@@ -28,6 +28,7 @@ async def sender(
     trust_env: bool = False,
     ca_file: Optional[str] = None,
     server_name: Optional[str] = None,
+    proxy: Optional[str] = None,
 ) -> AsyncIterator[Send]:
     """Without a registry, the calls are direct. Without threads, a synchronous library blocks the event loop."""
     module, adapter = importlib.import_module(library.removesuffix("-async")), adapter_of(library)
@@ -36,7 +37,8 @@ async def sender(
         limits = module.ClientTimeout(sock_connect=timeout, sock_read=timeout)
         middlewares = [adapter.ServiceMiddleware(registry)] if registry else []
         async with module.ClientSession(middlewares=middlewares, timeout=limits, trust_env=trust_env) as http:
-            yield functools.partial(_with_aiohttp, functools.partial(http.request, ssl=context, server_hostname=server_name))
+            request = functools.partial(http.request, ssl=context, server_hostname=server_name, proxy=proxy)
+            yield functools.partial(_with_aiohttp, request)
         return
     if library == "requests":
         with module.Session() as http:
@@ -45,17 +47,19 @@ async def sender(
                 http.mount("http://", adapter.ServiceAdapter(registry))
             if server_name:
                 http.adapters["http://"].init_poolmanager(100, 10, server_hostname=server_name)
-            request = functools.partial(http.request, timeout=timeout, verify=ca_file or True)
+            proxies = {"http": proxy} if proxy else None
+            request = functools.partial(http.request, timeout=timeout, verify=ca_file or True, proxies=proxies)
             yield functools.partial(_blocking, request, "data", threads)
         return
     options: Dict[str, Any] = {"timeout": timeout, "follow_redirects": True, "trust_env": trust_env}
     extensions = {"sni_hostname": server_name} if server_name else None
     if library.endswith("-async"):
-        transport = registry and adapter.AsyncServiceTransport(registry, transport=module.AsyncHTTPTransport(verify=context))
+        inner = module.AsyncHTTPTransport(verify=context, proxy=proxy)
+        transport = registry and adapter.AsyncServiceTransport(registry, transport=inner)
         async with module.AsyncClient(transport=transport, **options) as http:
             yield functools.partial(_with_async_httpx, functools.partial(http.request, extensions=extensions))
     else:
-        transport = registry and adapter.ServiceTransport(registry, transport=module.HTTPTransport(verify=context))
+        transport = registry and adapter.ServiceTransport(registry, transport=module.HTTPTransport(verify=context, proxy=proxy))
         with module.Client(transport=transport, **options) as http:
             yield functools.partial(_blocking, functools.partial(http.request, extensions=extensions), "content", threads)
 

@@ -9,10 +9,10 @@ from ..filters import text_of
 from ..recent_map import RecentMap
 from ..records import ServiceRecord
 from ..registry_calls import RetryBudget
-from ..rotation import Rotation, best_records
+from ..rotation import Rotation, best_records, meant_by_name
 from ..viewed_service import Records
 from .circuit_breaker import CircuitBreaker
-from .outcomes import ERROR_STATUSES, UNSEEN, UNSERVED, Outcome, failure_of
+from .outcomes import SHORTAGES, UNSEEN, Outcome, failure_of
 from .outlier_detector import OutlierDetector, RecentResponses
 from .reporter import Reporter
 from .target import Target
@@ -65,39 +65,49 @@ class Balancer:
         #: The candidates that get the calls while none of them fails or is busy.
         self._usual: Targets = ()
         self._usual_records: Records = ()
+        #: A new suspect gets the next call out of turn. If bad requests keep step with the round-robin, that call works and
+        #: shifts the turns. A broken instance only fails sooner.
+        self._suspect: Optional[Target] = None
 
-    def spellings(self) -> Sequence[str]:
-        """Returns the names in Consul's API of the instances, of which a call reaches at most one."""
-        return sorted({record.get("consul_name", self.name) for record in self._records})
+    @property
+    def records(self) -> Records:
+        """The instances of the latest ``update``."""
+        return self._records
 
     def update(self, records: Records) -> None:
         """Takes the current instances. This costs nothing if they are the same tuple as before, as those of a cache are."""
         if records is self._records:
             return
         with self.lock:
-            targets = {target.record["id"]: target for target in map(self._updated_target, _meant_by_name(records)) if target}
+            targets = {target.record["id"]: target for target in map(self._updated_target, meant_by_name(records)) if target}
             allowed = best_records([target.record for target in targets.values()])
             candidates = [targets[record["id"]] for record in allowed]
             usual = self._in_own_zone(candidates)
             usual_records = tuple([target.record for target in usual])
             self.targets, self._candidates, self._usual, self._usual_records = targets, candidates, usual, usual_records
-            self._outliers.update(target.responses for target in candidates)
+            self._outliers.update([target.responses for target in candidates])
             self._records = records
         if self.settings.on_mixed_environments:
             environments = {str(record.get("metadata", {}).get("environment") or "") for record in allowed} - {""}
             if len(environments) > 1:
                 self.settings.on_mixed_environments(self.name, sorted(environments))
 
-    def choose(self, request: str) -> Optional[Target]:
-        """Returns the instance for the first attempt of a call, if there is one. ``request`` has the method, path and query."""
+    def choose(self) -> Optional[Target]:
+        """Returns the instance for the first attempt of a call, if there is one."""
+        if self._suspect:
+            suspect, self._suspect = self._suspect, None
+            if not suspect.breaker.is_tripped and suspect in self._usual:
+                return suspect
         if not self._usual:
             return None
         in_turn = self.targets[self._rotation.choose(self._usual_records)["id"]]
-        is_usable = self._is_usable(request, in_turn)
+        is_available = in_turn.breaker.is_available()
         # Usually the next instance in turn meets all preferences.
-        if is_usable and in_turn.breaker.in_flight < _MAX_IN_FLIGHT_LEAD:
+        if is_available and in_turn.breaker.in_flight < _MAX_IN_FLIGHT_LEAD:
             return in_turn
-        return self._best_among(self._usual if is_usable else self._candidates, request, in_turn)
+        shortlist = self._shortlist(self._usual if is_available else self._candidates, _is_available, in_turn)
+        best = _least_busy(self._in_own_zone(_preferred(shortlist, _is_available)))
+        return in_turn if in_turn in best else self._substitute_among(best)
 
     def choose_another(self, was_tried: Condition) -> Optional[Target]:
         """Returns the instance for a further attempt of a call, or ``None`` if the call has tried all of them."""
@@ -105,24 +115,13 @@ class Balancer:
         left = [each for each in shortlist if not was_tried(each)]
         # A call that has failed once has few attempts left, so it does not spend them on testing a paused instance.
         closed = _preferred(left, lambda each: not each.breaker.is_tripped)
-        available = _preferred(closed, lambda each: each.breaker.is_available())
+        available = _preferred(closed, _is_available)
         return self._substitute_among(_least_busy(self._in_own_zone(available))) if left else None
 
     def note(self, target: Target, request: str, outcome: Outcome) -> None:
         """Notes how an attempt has ended. Only ``Call`` calls this."""
-        breaker, responses = target.breaker, target.responses
-        if outcome in UNSEEN:
-            breaker.trip()
-        elif outcome in UNSERVED:
-            breaker.failed()
-        # An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
-        elif not (responses.is_outlier and breaker.is_paused()):
-            is_error = outcome in ERROR_STATUSES
-            self._outliers.note(responses, request, is_error)
-            if not responses.is_outlier:
-                breaker.reset()
-            elif is_error or not breaker.is_tripped:
-                breaker.trip()
+        if outcome not in SHORTAGES and self._outliers.note(target.breaker, target.responses, request, outcome):
+            self._suspect = target
         if self.settings.reporter:
             self.settings.reporter.note(self, target, failure_of(outcome))
 
@@ -134,6 +133,12 @@ class Balancer:
     def owner_of(self, session: str) -> Optional[Target]:
         """Returns the instance that has issued a session, even if it drains."""
         return self.targets.get(self._sessions.get(session) or "")
+
+    def listed_at(self, address: str) -> Optional[Target]:
+        """Returns the instance at an address, even if it drains, unless it is paused because it accepts no connections."""
+        listed = [each for each in self.targets.values() if each.address == address]
+        reachable = [each for each in listed if each.breaker.is_available() or each.responses.latest not in UNSEEN]
+        return min(reachable, key=lambda each: each.breaker.is_tripped) if reachable else None
 
     def issued(self, session: str, target: Target) -> None:
         self._sessions.set(session, target.record["id"])
@@ -152,17 +157,6 @@ class Balancer:
         if self.settings.on_new_target:
             self.settings.on_new_target(target)
         return target
-
-    def _is_usable(self, request: str, target: Target) -> bool:
-        return target.breaker.is_available() and not self._outliers.is_only_suspect(request, target.responses)
-
-    def _best_among(self, targets: Targets, request: str, in_turn: Target) -> Target:
-        def is_usable(target: Target) -> bool:
-            return self._is_usable(request, target)
-
-        available = _preferred(self._shortlist(targets, is_usable, in_turn), lambda each: each.breaker.is_available())
-        best = _least_busy(self._in_own_zone(_preferred(available, is_usable)))
-        return in_turn if in_turn in best else self._substitute_among(best)
 
     def _shortlist(self, targets: Targets, is_usable: Condition, *in_turn: Target) -> Targets:
         """Returns a random sample of a long list, unless no instance in the sample is usable."""
@@ -194,6 +188,10 @@ def _least_busy(targets: Targets) -> Targets:
     return [each for each in targets if each.breaker.in_flight < limit]
 
 
+def _is_available(target: Target) -> bool:
+    return target.breaker.is_available()
+
+
 def _working(targets: Targets) -> Targets:
     return _preferred(targets, lambda each: not each.responses.has_just_failed)
 
@@ -201,10 +199,3 @@ def _working(targets: Targets) -> Targets:
 def _preferred(targets: Targets, is_better: Condition) -> Targets:
     """A preference applies only if it leaves an instance. So pauses never take a whole service away."""
     return list(filter(is_better, targets)) or targets
-
-
-def _meant_by_name(records: Records) -> Records:
-    """If services such as ``pay_api`` and ``pay-api`` share a native name, it means the one that is spelled like it."""
-    if len({record.get("consul_name") for record in records}) <= 1:
-        return records
-    return tuple(record for record in records if "consul_name" not in record)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Optional, Tuple
 
 from ..errors import ServiceNotFoundError
+from ..rotation import describe_clash
 from .balancer import Balancer
-from .outcomes import UNSEEN, UNSERVED, Outcome
+from .outcomes import SHORTAGES, UNSEEN, UNSERVED, Outcome
 from .target import Target
 
 _MAX_ATTEMPTS = 3
@@ -29,20 +30,30 @@ class Call:
     _is_on_budget = False
     _has_reconnected = False
     _has_stalled = False
+    _may_resume = False
+    _has_resumed = False
 
     def __init__(
-        self, balancer: Balancer, method: str, path: str, query: str, has_idempotency_key: bool, session: Optional[str]
+        self,
+        balancer: Balancer,
+        method: str,
+        path: str,
+        query: str,
+        has_idempotency_key: bool,
+        session: Optional[str],
+        address: Optional[str] = None,
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
         Args:
             query: the query without its question mark.
             session: the value of the header ``Mcp-Session-Id``.
+            address: the registered address of the instance that the URL means, as after a redirect.
         """
         self._request = f"{method} {path}?{query}"
         with balancer.lock:
-            owner = balancer.owner_of(session) if session else None
-            target = owner or balancer.choose(self._request)
+            meant = (balancer.listed_at(address) if address else None) or (balancer.owner_of(session) if session else None)
+            target = meant or balancer.choose()
             if target is None:
                 raise _no_instance(balancer)
             target.breaker.in_flight += 1
@@ -53,8 +64,8 @@ class Call:
         self._balancer = balancer
         #: Whether the request may be sent again although an instance may have seen it.
         self._is_safe = method in _SAFE_METHODS or has_idempotency_key
-        #: Another instance would not know the session, and its 404 would make the caller give the session up.
-        self._is_of_session = owner is not None
+        #: The instance that the URL or the session means. Another instance would answer 404 for its results and sessions.
+        self._meant = meant
         self._is_open = True
 
     def repeats_after(self, outcome: Outcome, session: Optional[str] = None) -> bool:
@@ -63,6 +74,7 @@ class Call:
         Args:
             session: the value of the response's header ``Mcp-Session-Id``.
         """
+        self._may_resume = False
         if outcome in _REPEATABLE and self._may_repeat(outcome):
             with self._balancer.lock:
                 return self._continues_after(outcome)
@@ -71,11 +83,32 @@ class Call:
 
     def repeats_after_stall(self, outcome: Outcome) -> bool:
         """Works like ``repeats_after`` if the caller's own stall explains the outcome. The instance keeps its turn."""
+        self._may_resume = False
         if self._has_stalled or not self._may_repeat(outcome):
             self.end()
             return False
         self._has_stalled = True
         return True
+
+    @property
+    def may_resume(self) -> bool:
+        """Whether the call has ended only for want of an instance, so that a newer list of instances could save it."""
+        return self._may_resume and not self._has_resumed
+
+    def resumes(self) -> bool:
+        """Begins another attempt of a call that ``may_resume``, if its instances have been replaced. Returns whether it has."""
+        balancer = self._balancer
+        with balancer.lock:
+            # More attempts than usual are justified only if some went to instances that had gone already.
+            has_gone = not all(balancer.lists(target) for target, _ in self._attempts)
+            has_room = len(self._attempts) < _MAX_ATTEMPTS_WITH_UNSEEN or has_gone
+            target = balancer.choose_another(self._was_tried) if self.may_resume and has_room else None
+            if target is None or target.breaker.is_tripped:
+                return False
+            self._attempts = tuple(each for each in self._attempts if each[1] not in UNSEEN or balancer.lists(each[0]))
+            self.target, self._is_open, self._has_resumed, self._is_on_budget = target, True, True, False
+            target.breaker.in_flight += 1
+            return True
 
     def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None) -> None:
         """Ends the current attempt, unless it has ended already."""
@@ -116,14 +149,17 @@ class Call:
         return True
 
     def _next_after(self, outcome: Outcome) -> Optional[Target]:
-        if self._is_of_session and outcome in UNSERVED:
+        if self.target is self._meant and outcome in UNSERVED:
             return None
         self._attempts += ((self.target, outcome),)
         seen = sum(each not in UNSEEN for _, each in self._attempts)
-        if seen >= _MAX_ATTEMPTS or len(self._attempts) >= _MAX_ATTEMPTS_WITH_UNSEEN:
+        if seen >= _MAX_ATTEMPTS:
             return None
-        target = self._balancer.choose_another(self._was_tried)
-        return target if target and (len(self._attempts) < _MAX_ATTEMPTS or not target.breaker.is_tripped) else None
+        target = self._balancer.choose_another(self._was_tried) if len(self._attempts) < _MAX_ATTEMPTS_WITH_UNSEEN else None
+        if target and (len(self._attempts) < _MAX_ATTEMPTS or not target.breaker.is_tripped):
+            return target
+        self._may_resume = outcome not in SHORTAGES
+        return None
 
     def _was_tried(self, target: Target) -> bool:
         """A process that restarts with a new id leaves its old registrations at the same address, so each is tried once.
@@ -148,13 +184,10 @@ class Call:
 
 
 def _no_instance(balancer: Balancer) -> ServiceNotFoundError:
-    name, interface, spellings = balancer.name, balancer.settings.interface, balancer.spellings()
+    name, interface = balancer.name, balancer.settings.interface
     message = (
         f"This caller finds no instance of the service '{name}' with an HTTP address in the interface {interface}. "
         "Check the name, the caller's environment and its filters. \"chora-manifest why\" explains a service that is down."
+        f"{describe_clash(name, balancer.records)}"
     )
-    if len(spellings) > 1:
-        reached = f"only '{name}'" if name in spellings else "none of them"
-        names = ", ".join(map(repr, spellings[:5]))
-        message += f" The services {names} have the same native name, and calls by that name reach {reached}."
     return ServiceNotFoundError("service_not_found", message, value=name)

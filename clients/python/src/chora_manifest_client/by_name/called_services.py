@@ -2,36 +2,32 @@
 
 from __future__ import annotations
 
-import logging
+import contextlib
+import functools
 import os
-from typing import Any, Mapping, NoReturn, Optional, Sequence, Tuple, Type, Union
+from typing import Any, Mapping, NoReturn, Optional, Sequence, Type, Union
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from .. import arguments, fork_safety
-from ..cached_registry import CachedRegistry, _Question
+from ..cached_registry import CachedRegistry
 from ..client import ManifestClient
-from ..errors import ServiceNotFoundError, ValidationError
+from ..errors import ManifestError, ServiceNotFoundError, ValidationError
 from ..filters import InstanceFilters
-from ..recent_map import RecentMap
 from ..suggestions import question_for
-from .addresses import Addresses, Link
-from .balancer import Balancer, Settings
+from .addresses import Link
 from .call import Call
 from .paths import resolve_dots
+from .redirects import note_redirect, redirected_address
+from .shared import CalledService, cache_of, group_of
 from .target import Target, normalize_origin
 from .witness import ReportAs, reporter_of
-
-_logger = logging.getLogger("chora_manifest_client")
 
 Registry = Union[CachedRegistry, ManifestClient]
 ServiceFilters = Optional[Mapping[str, InstanceFilters]]
 
-#: The pauses and sessions of at least half of this many services are remembered. An open call keeps its balancer.
-_MAX_BALANCERS = 2_000
-
 
 class CalledServices:
-    """Has a balancer for each service from its first call on. Threads and forked children can share this object."""
+    """Begins the calls of one adapter. Threads and forked children can share this object."""
 
     def __init__(
         self,
@@ -52,49 +48,54 @@ class CalledServices:
         filters = filters or {}
         if not isinstance(filters, Mapping) or not all(isinstance(each, Mapping) for each in filters.values()):
             raise _invalid("filters", 'filters must map services to their filters, as in {"billing": {"version": "^2"}}.')
-        # A cache ends its watches when it is collected, or when its client is closed.
-        self._cache = registry if isinstance(registry, CachedRegistry) else CachedRegistry(registry)
-        self._filtered = {name: self._cache._instances_of(name, each) for name, each in filters.items()}
-        environment = self._cache._client._calls.environment
-        reporter = reporter_of(self._cache._client, report_as)
+        #: The shared cache does not keep its client alive.
+        self._client = registry._client if isinstance(registry, CachedRegistry) else registry
+        self._cache = registry if isinstance(registry, CachedRegistry) else cache_of(registry)
+        self._filtered = {name: self._cache._instances_of(name, each) for name, each in filters.items() if each}
+        self._group = group_of(self._cache, interface, zone, reporter_of(self._client, report_as))
         self._not_found = not_found
-        self._addresses = Addresses()
-        warn = None if self._cache._client._environment else _MixedEnvironments().warn
-        self._settings = Settings(
-            interface, zone, environment.monotonic, environment.random, reporter, warn, self._addresses.add
-        )
-        self.forget_after_fork()
-        fork_safety.watch(self)
-
-    def forget_after_fork(self) -> None:
-        """A child has none of its parent's open calls, and a thread of the parent may have held the lock of a balancer."""
-        self._services: RecentMap[Tuple[_Question, Balancer]] = RecentMap(_MAX_BALANCERS)
 
     def begin(self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]) -> Call:
         """Begins a call with the current instances. ``headers`` must find names in lower case."""
-        path = resolve_dots(path)
-        balancer = self.balancer(scheme, authority)
-        if balancer is None or not balancer.targets:
+        path, link = resolve_dots(path), None
+        service = self._current(scheme, authority)
+        if service is None or not service.balancer.targets:
             link = self._find_link(scheme, authority, path, query)
-            if link:
-                balancer, path, query = self.balancer("http", link.target.record["name"]), link.path, link.query
-        return self._begin(balancer or _refuse(self._not_found, authority), method, path, query, headers)
+            service = self._current("http", link.target.record["name"]) if link else service
+            if service and not service.balancer.targets:
+                service.rereading.read(self._cache)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
     async def begin_async(
         self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]
     ) -> Call:
-        path = resolve_dots(path)
-        balancer = await self._balancer_async(scheme, authority)
-        if balancer is None or not balancer.targets:
+        path, link = resolve_dots(path), None
+        service = await self._current_async(scheme, authority)
+        if service is None or not service.balancer.targets:
             link = self._find_link(scheme, authority, path, query)
-            if link:
-                balancer, path, query = await self._balancer_async("http", link.target.record["name"]), link.path, link.query
-        return self._begin(balancer or _refuse(self._not_found, authority), method, path, query, headers)
+            service = await self._current_async("http", link.target.record["name"]) if link else service
+            if service and not service.balancer.targets:
+                await self._read_again_async(service)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
-    def named_location(self, target: Target, host: str, requested: str, location: str) -> str:
+    def resumes(self, call: Call) -> bool:
+        """Reads the instances again if a call has run out of them. Returns whether another attempt has begun."""
+        if not call.may_resume:
+            return False
+        self._named(call.target.record["name"]).rereading.read(self._cache)
+        return call.resumes()
+
+    async def resumes_async(self, call: Call) -> bool:
+        if not call.may_resume:
+            return False
+        await self._read_again_async(self._named(call.target.record["name"]))
+        return call.resumes()
+
+    def named_location(self, target: Target, host: str, requested: str, status: int, location: str) -> str:
         """Returns a ``Location`` header as a URL of a service, or as an absolute URL if it leads to no known instance.
 
         A library follows a redirect through the same adapter, and keeps its credentials only while the host stays the same.
+        If the location has the address of an instance, the call that follows it goes to that instance.
 
         Args:
             host: the header ``Host`` of the attempt, from which a server builds its own URLs.
@@ -113,39 +114,50 @@ class CalledServices:
             link = links[0] if len(links) == 1 else None
         if link is None:
             return found.geturl()
+        # A server that was called with another ``Host`` may mean the whole service by that host.
+        if origin == normalize_origin(link.target.scheme, link.target.authority):
+            note_redirect(link, status)
         return urlunsplit(("http", link.target.record["name"], link.path, link.query, found.fragment))
 
-    def balancer(self, scheme: str, authority: str) -> Optional[Balancer]:
-        """Returns the balancer with the current instances, or ``None`` if the URL does not begin with a service's name."""
+    def _current(self, scheme: str, authority: str) -> Optional[CalledService]:
+        """Returns the service with its current instances, or ``None`` if the URL does not begin with a service's name."""
         service = self._service(scheme, authority)
-        if service is None:
-            return None
-        question, balancer = service
-        balancer.update(self._cache._read(question))
-        return balancer
+        if service:
+            service.balancer.update(self._cache._read(service.question))
+        return service
 
-    async def _balancer_async(self, scheme: str, authority: str) -> Optional[Balancer]:
+    async def _current_async(self, scheme: str, authority: str) -> Optional[CalledService]:
         service = self._service(scheme, authority)
-        if service is None:
-            return None
-        question, balancer = service
-        balancer.update(await self._cache._read_async(question))
-        return balancer
+        if service:
+            service.balancer.update(await self._cache._read_async(service.question))
+        return service
 
-    def _service(self, scheme: str, authority: str) -> Optional[Tuple[_Question, Balancer]]:
+    async def _read_again_async(self, service: CalledService) -> None:
+        if service.rereading.is_due:
+            # A closed or busy client has no thread for the read, and the call then fails with its own error.
+            with contextlib.suppress(ManifestError, RuntimeError):
+                await self._client._in_thread(functools.partial(service.rereading.read, self._cache))
+
+    def _service(self, scheme: str, authority: str) -> Optional[CalledService]:
         fork_safety.check()
-        known = self._services.get(authority)
+        known = self._group.services.get(self._filtered.get(authority) or authority)
         if known and scheme == "http":
             return known
         name = _parse_name(scheme, authority)
-        if name is None:
-            return None
-        question = self._filtered.get(name) or self._cache._instances_of(name, {})
-        return self._services.setdefault(name, (question, Balancer(name, self._settings)))
+        return None if name is None else self._named(name)
 
-    def _begin(self, balancer: Balancer, method: str, path: str, query: str, headers: Mapping[str, Any]) -> Call:
+    def _named(self, name: str) -> CalledService:
+        return self._group.add(name, self._filtered.get(name) or self._cache._instances_of(name, {}))
+
+    def _begin(
+        self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
+    ) -> Call:
+        address = redirected_address(method, service.balancer.name, path, query)
+        if link:
+            address, path, query = link.target.address, link.path, link.query
+        has_key, session = bool(headers.get("idempotency-key")), headers.get("mcp-session-id")
         try:
-            return Call(balancer, method, path, query, bool(headers.get("idempotency-key")), headers.get("mcp-session-id"))
+            return Call(service.balancer, method, path, query, has_key, session, address)
         except ServiceNotFoundError as error:
             raise self._not_found(error.error_code, error.message, value=error.value) from None
 
@@ -161,28 +173,11 @@ class CalledServices:
 
     def _find_links(self, scheme: str, authority: str, path: str, query: str) -> Sequence[Link]:
         """An address can pass from one service to another. The service whose instance works there comes first."""
-        links = self._addresses.find(scheme, authority, path, query)
+        links = self._group.addresses.find(scheme, authority, path, query)
         return [link for link in links if self._works_at(link.target)] or links
 
     def _works_at(self, target: Target) -> bool:
-        service = self._services.get(target.record["name"])
-        return service is not None and service[1].lists(target) and not target.breaker.is_tripped
-
-
-class _MixedEnvironments:
-    """Warns a caller once. This is no method of ``CalledServices``, because a cycle would delay the end of its watches."""
-
-    _has_warned = False
-
-    def warn(self, service: str, environments: Sequence[str]) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            _logger.warning(
-                "Calls to the service '%s' go to instances in the environments %s, because the client has no environment. "
-                "Set MANIFEST_ENVIRONMENT, or pass environment to ManifestClient.",
-                service,
-                " and ".join(environments),
-            )
+        return self._named(target.record["name"]).balancer.lists(target) and not target.breaker.is_tripped
 
 
 def _parse_name(scheme: str, authority: str) -> Optional[str]:

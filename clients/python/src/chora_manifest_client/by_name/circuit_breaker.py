@@ -32,10 +32,14 @@ class CircuitBreaker:
         self._failures_in_a_row = 0
         self.is_tripped = False
 
-    def failed(self) -> None:
-        """Counts a failure that pauses the instance only if it repeats, or if it was a test."""
+    def failed(self, is_improbable: bool) -> None:
+        """Counts a failure that pauses the instance only if it repeats, or if it was a test.
+
+        Args:
+            is_improbable: whether the rate of failures at the instance's siblings does not explain those of the instance.
+        """
         self._failures_in_a_row += 1
-        if self._failures_in_a_row >= _FAILURES_BEFORE_PAUSE or self.is_tripped:
+        if (self._failures_in_a_row >= _FAILURES_BEFORE_PAUSE and is_improbable) or self.is_tripped:
             self.trip()
 
     def trip(self) -> None:

@@ -8,6 +8,7 @@ from typing import Any, List, Mapping
 from ..errors import ServiceNotFoundError
 from ..served_as import REFUSAL_HEADER, REFUSAL_STATUS
 from .outcomes import Outcome
+from .shortages import shortage_among
 from .target import Target
 
 
@@ -35,10 +36,16 @@ def describe_refusal(target: Target) -> str:
     )
 
 
-def classify_failed_connect(error: BaseException) -> Outcome:
+def classify_failed_connect(error: BaseException, target: Target) -> Outcome:
     """A connection that merely ends during the handshake says nothing about the certificate."""
-    is_tls = any(isinstance(each, ssl.SSLError) and not isinstance(each, _CLOSED) for each in list_causes(error))
-    return "certificate" if is_tls else "connection"
+    causes = list_causes(error)
+    is_tls = any(isinstance(each, ssl.SSLError) and not isinstance(each, _CLOSED) for each in causes)
+    return "certificate" if is_tls else shortage_among(causes, target) or "connection"
+
+
+def classify_broken_connection(error: BaseException, target: Target) -> Outcome:
+    """A shortage blames no instance. But the request may have been sent, so the call ends."""
+    return "cancelled" if shortage_among(list_causes(error), target) else "reset"
 
 
 _CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
@@ -48,7 +55,7 @@ def list_causes(error: BaseException) -> List[BaseException]:
     """Returns the error and all that it wraps. ``__context__`` is left out, because it can be any error of the program."""
     causes = [error]
     for cause in causes:
-        for each in (cause.__cause__, getattr(cause, "reason", None), *cause.args):
+        for each in (cause.__cause__, getattr(cause, "reason", None), *getattr(cause, "exceptions", ()), *cause.args):
             if isinstance(each, BaseException) and each not in causes:
                 causes.append(each)
     return causes

@@ -10,8 +10,9 @@ from ..errors import ValidationError
 from ..served_as import SERVICE_HEADER
 from .call import Call
 from .called_services import CalledServices, Registry, ServiceFilters
-from .failures import NoInstanceError, classify_failed_connect, classify_response, describe_refusal
-from .outcomes import Outcome
+from .failures import NoInstanceError, classify_broken_connection, classify_failed_connect, classify_response, describe_refusal
+from .outcomes import SHORTAGES, Outcome
+from .shortages import describe_shortage
 from .stalls import get_stall_detector
 from .target import has_location
 from .upload import PIECE_BYTES, Upload
@@ -110,23 +111,29 @@ class _Transport:
         url = address.parse(target.url(call.path, call.query))
         return self._library.Request(request.method, url, headers=headers, stream=body, extensions=request.extensions)
 
-    def _classify(self, error: Exception, body: Any) -> Outcome:
+    def _classify(self, error: Exception, call: Call, body: Any) -> Outcome:
         library = self._library
         if isinstance(error, (library.PoolTimeout, library.LocalProtocolError)) or getattr(body, "has_failed", False):
             return "cancelled"
         if isinstance(error, library.ConnectError):
-            return classify_failed_connect(error)
+            return classify_failed_connect(error, call.target)
         if isinstance(error, (library.ConnectTimeout, library.InvalidURL)):
             return "connection"
         if isinstance(error, library.TimeoutException):
             return "timeout"
         # Under asyncio, the library does not wrap a TLS error on an open connection.
-        return "reset" if isinstance(error, (library.TransportError, ssl.SSLError)) else "cancelled"
+        is_broken = isinstance(error, (library.TransportError, ssl.SSLError))
+        return classify_broken_connection(error, call.target) if is_broken else "cancelled"
+
+    def _explain_shortage(self, outcome: Outcome, call: Call, error: Exception) -> None:
+        if outcome in SHORTAGES:
+            raise self._library.ConnectError(describe_shortage(outcome, call.target, error)) from error
 
     def _named(self, response: Any, call: Call, attempt: Any) -> Any:
         if has_location(response.status_code) and "location" in response.headers:
             host, location = attempt.headers.get("host", ""), response.headers["location"]
-            response.headers["location"] = self._services.named_location(call.target, host, str(attempt.url), location)
+            named = self._services.named_location(call.target, host, str(attempt.url), response.status_code, location)
+            response.headers["location"] = named
         return response
 
 
@@ -141,15 +148,17 @@ class SyncTransport(_Transport):
                     attempt = self._attempt(call, request, authority, body)
                     response = self._transport.handle_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._classify(error, body)):
+                    outcome = self._classify(error, call, body)
+                    if call.repeats_after(outcome) or self._services.resumes(call):
                         continue
+                    self._explain_shortage(outcome, call, error)
                     raise
                 outcome = classify_response(call.target, response.status_code, response.headers)
                 repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
                 if not repeats and outcome != "misdirected":
                     return self._named(response, call, attempt)
                 response.close()
-                if not repeats:
+                if not (repeats or self._services.resumes(call)):
                     raise self._library.ConnectError(describe_refusal(call.target))
         finally:
             call.end()
@@ -172,15 +181,17 @@ class AsyncTransport(_Transport):
                     attempt = self._attempt(call, request, authority, body)
                     response = await self._transport.handle_async_request(attempt)
                 except Exception as error:
-                    if stalls.repeats_after(call, self._classify(error, body), began_at):
+                    outcome = self._classify(error, call, body)
+                    if stalls.repeats_after(call, outcome, began_at) or await self._services.resumes_async(call):
                         continue
+                    self._explain_shortage(outcome, call, error)
                     raise
                 outcome = classify_response(call.target, response.status_code, response.headers)
                 repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
                 if not repeats and outcome != "misdirected":
                     return self._named(response, call, attempt)
                 await response.aclose()
-                if not repeats:
+                if not (repeats or await self._services.resumes_async(call)):
                     raise self._library.ConnectError(describe_refusal(call.target))
         finally:
             stalls.leave()

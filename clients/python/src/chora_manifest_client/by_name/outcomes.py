@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Dict, FrozenSet, Literal, Optional, Union
 
+Shortage = Literal["descriptors", "ports", "memory"]
+
 #: A number is the status of the instance's response. Otherwise:
 #:
 #: - ``connection``: no connection was made
@@ -11,11 +13,14 @@ from typing import Dict, FrozenSet, Literal, Optional, Union
 #: - ``misdirected``: another service has the address now, and its ``serve`` has refused the request
 #: - ``reset``: an open connection has ended before the response
 #: - ``timeout``: the instance has not responded in time on an open connection
+#: - ``descriptors``, ``ports`` and ``memory``: no connection was made, because the caller itself lacks these
 #: - ``cancelled``: the caller has given up or made a mistake, which says nothing about the instance
-Outcome = Union[int, Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]]
+Outcome = Union[int, Shortage, Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]]
+
+SHORTAGES: FrozenSet[Outcome] = frozenset(["descriptors", "ports", "memory"])
 
 #: No program has seen the request, so any request may be sent again.
-UNSEEN: FrozenSet[Outcome] = frozenset(["connection", "certificate", "misdirected"])
+UNSEEN: FrozenSet[Outcome] = SHORTAGES.union(["connection", "certificate", "misdirected"])
 
 #: The instance may have seen the request, but could not serve it. A request that is safe to repeat continues.
 UNSERVED: FrozenSet[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])

@@ -1,27 +1,39 @@
-"""Finds the instances that answer 500 or 429 while their siblings work.
+"""Decides from the outcomes of attempts which instances of a service are paused.
 
-Each response takes constant time, however many instances the service has.
+Each outcome takes constant time, however many instances the service has.
 """
 
 from __future__ import annotations
 
-from typing import Dict, FrozenSet, Iterable, Optional
+from typing import Dict, FrozenSet, Optional, Sequence
+
+from .circuit_breaker import CircuitBreaker
+from .cusum import CusumTest, Evidence
+from .failing_requests import FailingRequests
+from .outcomes import ERROR_STATUSES, UNSEEN, UNSERVED, Outcome
 
 _WINDOW_SIZE = 5
 _ERRORS_OF_OUTLIER = 3
-_MAX_FAILING_REQUESTS = 100
+
+#: An instance that has failed all its requests after this many early ends of a pause is really broken.
+_MAX_EARLY_ENDS = 3
 
 
 class RecentResponses:
     """The latest responses of one registration."""
 
     def __init__(self) -> None:
-        #: One bit for each of the last five responses that count. It is set for an error.
+        #: One bit for each of the last five requests that were served. It is set for the status 500 or 429.
         self._bits = 0
         self.errors = 0
-        #: Whether the latest response was an error, even one that does not count.
+        #: Whether the latest request that was served has got one of these statuses.
         self.has_just_failed = False
         self.is_outlier = False
+        self.latest: Optional[Outcome] = None
+        #: How often a pause has ended early since a request last worked.
+        self.early_ends = 0
+        #: The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs.
+        self.of_errors, self.of_unserved = Evidence(), Evidence()
 
     def add(self, is_error: bool) -> None:
         self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)
@@ -33,46 +45,93 @@ class OutlierDetector:
         self._siblings: FrozenSet[RecentResponses] = frozenset()
         #: How many of the siblings have a recent error, and how many are outliers.
         self._with_errors = self._outliers = 0
-        #: Where each request has got an error since it last worked, with the oldest request first. ``None`` means that the
-        #: request has failed at several instances.
-        self._failing_at: Dict[str, Optional[RecentResponses]] = {}
+        self._failing_requests = FailingRequests()
+        self._error_test, self._unserved_test = CusumTest(), CusumTest()
+        #: The paused instances that accept connections. Bad requests may have caused their failures.
+        self._doubted: Dict[RecentResponses, CircuitBreaker] = {}
 
-    def update(self, siblings: Iterable[RecentResponses]) -> None:
+    def update(self, siblings: Sequence[RecentResponses]) -> None:
         """Takes the instances that may get calls."""
         self._siblings = frozenset(siblings)
         self._with_errors = self._outliers = 0
-        for each in self._siblings:
+        for each in siblings:
             self._count(each, 1)
+        self._error_test.update([each.of_errors for each in siblings])
+        self._unserved_test.update([each.of_unserved for each in siblings])
+        self._doubted = {each: breaker for each, breaker in self._doubted.items() if each in self._siblings}
 
-    def is_only_suspect(self, request: str, responses: RecentResponses) -> bool:
-        """Returns whether a request has failed only at this instance. Another one then shows which of the two is at fault."""
-        return self._failing_at.get(request) is responses
+    def note(self, breaker: CircuitBreaker, responses: RecentResponses, request: str, outcome: Outcome) -> bool:
+        """Returns whether the instance is a suspect, whose next failure could be enough for a pause.
 
-    def note(self, responses: RecentResponses, request: str, is_error: bool) -> None:
-        """Notes a response, and decides whether its instance is an outlier. ``request`` has the method, path and query."""
+        Args:
+            request: the method, the path and the query.
+        """
+        # Usually an instance works as it did before.
+        has_past = responses.of_errors.rate or responses.of_unserved.rate or self._failing_requests.failing_at
+        if outcome == 200 == responses.latest and not has_past:
+            return False
+        # An instance that is full answers 503 between its other responses, whereas a broken one answers nothing else.
+        if outcome == 503 and isinstance(responses.latest, int) and responses.latest not in UNSERVED:
+            self._end_doubtful_pauses()
+        responses.latest = outcome
+        is_suspect = False
+        if outcome in UNSEEN:
+            breaker.trip()
+        elif outcome in UNSERVED:
+            is_suspect = self._note_unserved(breaker, responses)
+        # An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
+        elif not (responses.is_outlier and breaker.is_paused()):
+            is_suspect = self._note_served(breaker, responses, request, outcome in ERROR_STATUSES)
+        if breaker.is_tripped and outcome not in UNSEEN and responses in self._siblings:
+            self._doubted[responses] = breaker
+        else:
+            self._doubted.pop(responses, None)
+        return is_suspect
+
+    def _note_unserved(self, breaker: CircuitBreaker, responses: RecentResponses) -> bool:
+        # The failures of a paused instance would raise the rate at which its siblings are judged.
+        is_suspect = not breaker.is_tripped and self._unserved_test.note(responses.of_unserved, True)
+        breaker.failed(responses.of_unserved.is_enough)
+        return is_suspect
+
+    def _note_served(self, breaker: CircuitBreaker, responses: RecentResponses, request: str, is_error: bool) -> bool:
         responses.has_just_failed = is_error
-        if not (is_error or responses.errors or self._failing_at):
-            return
-        is_bad_request = self._note_request(responses, request, is_error)
-        if is_bad_request or responses not in self._siblings:
-            return
+        if not is_error:
+            responses.early_ends = 0
+        self._unserved_test.note(responses.of_unserved, False)
+        is_bad_request = self._failing_requests.note(responses, request, is_error)
+        is_suspect = not is_bad_request and responses in self._siblings and self._judge(responses, is_error)
+        if not responses.is_outlier:
+            breaker.reset()
+        elif is_error or not breaker.is_tripped:
+            breaker.trip()
+        return is_suspect
+
+    def _judge(self, responses: RecentResponses, is_error: bool) -> bool:
+        is_suspect = self._error_test.note(responses.of_errors, is_error)
+        if not (is_error or responses.errors):
+            return False
         self._count(responses, -1)
         responses.add(is_error)
         others = len(self._siblings) - 1
         do_others_work = others > 0 and 2 * (others - self._with_errors) >= others
         has_room = 2 * (self._outliers + 1) <= len(self._siblings)
-        responses.is_outlier = responses.errors >= _ERRORS_OF_OUTLIER and do_others_work and has_room
+        is_improbable = responses.errors >= _ERRORS_OF_OUTLIER and responses.of_errors.is_enough
+        responses.is_outlier = is_improbable and do_others_work and has_room
         self._count(responses, 1)
+        return is_suspect
 
-    def _note_request(self, responses: RecentResponses, request: str, is_error: bool) -> bool:
-        """Returns whether the request fails at several instances, so that its error says nothing about one of them."""
-        is_common = self._failing_at.pop(request, responses) is not responses
-        if not is_error:
-            return False
-        self._failing_at[request] = None if is_common else responses
-        if len(self._failing_at) > _MAX_FAILING_REQUESTS:
-            del self._failing_at[next(iter(self._failing_at))]
-        return is_common
+    def _end_doubtful_pauses(self) -> None:
+        """A burst of bad requests can pause a healthy instance. That costs calls only when the others cannot carry its load."""
+        doubted, self._doubted = self._doubted, {}
+        for responses, breaker in doubted.items():
+            if responses.early_ends >= _MAX_EARLY_ENDS:
+                continue
+            responses.early_ends += 1
+            breaker.reset()
+            self._outliers -= responses.is_outlier
+            responses.is_outlier = False
+            responses.of_errors.sum = responses.of_unserved.sum = 0
 
     def _count(self, responses: RecentResponses, sign: int) -> None:
         if responses.errors:

@@ -8,10 +8,12 @@ from __future__ import annotations
 import logging
 import threading
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING, Callable, Dict, List, Optional, Tuple
 
 from ..errors import ManifestError
 from .circuit_breaker import CircuitBreaker
+from .outcomes import SHORTAGES
+from .report_sender import CompatibleSender, Fields
 from .target import Target
 
 if TYPE_CHECKING:
@@ -34,11 +36,6 @@ _CARRY_SECONDS = 60.0
 #: Failures that are further apart are not in a row.
 _MAX_GAP_SECONDS = 300.0
 
-#: What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure.
-_OLDER_KINDS = {"certificate": "connection", "reset": "connection", "500": None}
-
-Fields = Dict[str, Any]
-
 
 class _Tally:
     """The attempts at one instance."""
@@ -49,6 +46,7 @@ class _Tally:
         #: The failures in a row that earlier reports have had. Carrying successes too would hide an outage.
         self.carried = 0
         self._failure, self._failed_at = "", 0.0
+        self._unsent, self._shortage = 0, ""
         #: The time of the latest failure that an earlier report has had.
         self._reported_at = 0.0
         #: A caller that calls seldom repeats its report until this time, so that the alarm lasts until its next call.
@@ -66,6 +64,10 @@ class _Tally:
         self._failures_in_a_row += 1
         self._failure, self._failed_at = failure, now
 
+    def lacked(self, shortage: str) -> None:
+        self._unsent += 1
+        self._shortage = shortage
+
     def repeats(self, now: float) -> bool:
         return self.carried >= _LEAST_FAILURES and now < self._repeats_until
 
@@ -82,7 +84,9 @@ class _Tally:
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
         counts.update(calls=self._calls + carried, failures=self._failures + carried)
         self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _MAX_GAP_SECONDS else 0
-        self._calls = self._failures = 0
+        if self._unsent:
+            counts.update(unsent=self._unsent, shortage=self._shortage)
+        self._calls = self._failures = self._unsent = 0
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 
 
@@ -100,10 +104,9 @@ class Reporter:
         send: Callable[[Fields], object],
     ) -> None:
         """Nothing is counted or sent while ``caller`` returns ``None``. ``after`` may raise ``RuntimeError``."""
-        self._monotonic, self._after, self._caller, self._send = monotonic, after, caller, send
+        self._monotonic, self._after, self._caller = monotonic, after, caller
+        self._sender = CompatibleSender(send, _QUIET_AFTER_REFUSAL_SECONDS)
         self._quiet_until = float("-inf")
-        #: Until then, reports have only the kinds of failure that 0.5.0 knows.
-        self._older_until = float("-inf")
         self.forget_after_fork()
 
     def forget_after_fork(self) -> None:
@@ -125,7 +128,9 @@ class Reporter:
                 return
             tallies = self._due[balancer]
             tally = tallies[target.breaker] = tallies.get(target.breaker) or _Tally(target)
-            if failure:
+            if failure and failure in SHORTAGES:
+                tally.lacked(failure)
+            elif failure:
                 tally.failed(failure, self._monotonic())
             else:
                 tally.worked()
@@ -149,25 +154,11 @@ class Reporter:
         if not caller or not counts or now < self._quiet_until:
             return
         try:
-            self._send_known_kinds(caller, _worst_of(counts), now)
+            self._sender.send(caller, _worst_of(counts), now)
         except Exception as error:
             _logger.debug("The report of failed calls was not accepted: %s", error)
             if isinstance(error, ManifestError) and not error.retryable:
                 self._quiet_until = now + _QUIET_AFTER_REFUSAL_SECONDS
-
-    def _send_known_kinds(self, caller: Fields, instances: List[Fields], now: float) -> None:
-        """A member or a gateway of 0.5.0 refuses a whole report for one kind of failure that it does not know."""
-        if now >= self._older_until:
-            try:
-                self._send({"caller": caller, "instances": instances})
-                return
-            except ManifestError as error:
-                if error.error_code != "validation_error" or not any(each.get("failure") in _OLDER_KINDS for each in instances):
-                    raise
-                self._older_until = now + _QUIET_AFTER_REFUSAL_SECONDS
-        older = list(map(_with_older_kind, instances))
-        if any(each["failures"] for each in older):
-            self._send({"caller": caller, "instances": older})
 
     def _take(self, balancer: Balancer, tallies: _Tallies, now: float) -> List[Fields]:
         counts = [tally.take(balancer, now) for tally in tallies.values()]
@@ -176,14 +167,11 @@ class Reporter:
             del self._counted[balancer]
         if any(tally.repeats(now) for tally in tallies.values()):
             self._schedule(balancer)
-        return [each for each in counts if each["calls"]] if any(each["failures"] for each in counts) else []
+        return [each for each in counts if each["calls"] or "unsent" in each] if any(map(_trouble_of, counts)) else []
 
 
-def _with_older_kind(counts: Fields) -> Fields:
-    older = dict(counts)
-    failure = older.pop("failure", None)
-    kind = _OLDER_KINDS.get(failure, failure)
-    return {**older, "failure": kind} if kind else {**older, "failures": 0}
+def _trouble_of(counts: Fields) -> int:
+    return int(counts["failures"] + counts.get("unsent", 0))
 
 
 def _worst_of(counts: List[Fields]) -> List[Fields]:
@@ -193,8 +181,9 @@ def _worst_of(counts: List[Fields]) -> List[Fields]:
         key = (each["name"], each["id"])
         known = merged.get(key)
         if known and known["lease_id"] == each["lease_id"]:
-            merged[key] = {**known, **each, **{field: known[field] + each[field] for field in ("calls", "failures")}}
+            summed = [field for field in ("calls", "failures", "unsent") if field in known and field in each]
+            merged[key] = {**known, **each, **{field: known[field] + each[field] for field in summed}}
         # A report exists only because of failures, so a registration without any does not replace one that has some.
-        elif not known or each["failures"]:
+        elif not known or _trouble_of(each):
             merged[key] = each
-    return sorted(merged.values(), key=lambda each: -int(each["failures"]))[:_MAX_INSTANCES]
+    return sorted(merged.values(), key=lambda each: -_trouble_of(each))[:_MAX_INSTANCES]

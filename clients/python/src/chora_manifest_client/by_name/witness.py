@@ -10,7 +10,8 @@ from typing import Callable, Dict, Literal, Optional, Union
 from .. import arguments, fork_safety
 from ..client import ManifestClient
 from ..member import Request
-from .reporter import Fields, Reporter
+from .report_sender import Fields
+from .reporter import Reporter
 
 ReportAs = Union[str, Literal[False], None]
 

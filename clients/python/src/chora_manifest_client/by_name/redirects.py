@@ -1,0 +1,47 @@
+"""Leads the call that follows a redirect to the instance that the redirect means.
+
+A library keeps its cookies and credentials only while the host stays the same, so a ``Location`` must have the name of the
+service. The instance is therefore remembered beside the URL, for the thread or the task that has got the redirect.
+"""
+
+from __future__ import annotations
+
+import contextvars
+from typing import NamedTuple, Optional, Tuple
+from urllib.parse import unquote_plus
+
+from .addresses import Link
+
+
+class _Redirect(NamedTuple):
+    url: Tuple[str, bytes]
+    address: str
+    keeps_method: bool
+
+
+_latest: contextvars.ContextVar[Optional[_Redirect]] = contextvars.ContextVar("manifest_redirect", default=None)
+
+
+def note_redirect(link: Link, status: int) -> None:
+    url = _comparable(link.target.record["name"], link.path, link.query)
+    _latest.set(_Redirect(url, link.target.address, status in (307, 308)))
+
+
+def redirected_address(method: str, name: str, path: str, query: str) -> Optional[str]:
+    """Returns the address of the instance if this call follows the latest redirect. Any other call ends that redirect.
+
+    A GET may be repeated, because programs poll for a result.
+    """
+    redirect = _latest.get()
+    if redirect is None:
+        return None
+    is_read = method in ("GET", "HEAD")
+    follows = (is_read or redirect.keeps_method) and redirect.url == _comparable(name, path, query)
+    if not (follows and is_read):
+        _latest.set(None)
+    return redirect.address if follows else None
+
+
+def _comparable(name: str, path: str, query: str) -> Tuple[str, bytes]:
+    """Each library quotes a ``Location`` in its own way, and decodes its other characters differently."""
+    return name, unquote_plus(f"{path}?{query}").encode("ascii", "ignore")

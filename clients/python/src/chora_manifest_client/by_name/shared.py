@@ -1,0 +1,84 @@
+"""What all adapters of one client share: the cache with its watches, and the balancers with their memory of failures."""
+
+from __future__ import annotations
+
+import logging
+import weakref
+from typing import Optional, Sequence, cast
+
+from .. import fork_safety
+from ..cached_registry import CachedRegistry, _Question
+from ..client import ManifestClient
+from ..recent_map import RecentMap
+from .addresses import Addresses
+from .balancer import Balancer, Settings
+from .reporter import Reporter
+from .rereading import Rereading
+
+_logger = logging.getLogger("chora_manifest_client")
+
+#: The pauses and sessions of at least half of this many services are remembered. An open call keeps its balancer.
+_MAX_BALANCERS = 2_000
+
+#: A cache remembers at least half of this many groups.
+_MAX_GROUPS = 64
+
+
+class CalledService:
+    """One service with one filter."""
+
+    def __init__(self, question: _Question, balancer: Balancer) -> None:
+        self.question = question
+        self.balancer = balancer
+        self.rereading = Rereading(question, balancer)
+
+
+class Group:
+    """The services of the adapters that have the same interface, zone and reporter. It refers to no cache and no client."""
+
+    def __init__(self, client: ManifestClient, interface: str, zone: str, reporter: Optional[Reporter]) -> None:
+        clock = client._calls.environment
+        self.addresses = Addresses()
+        warn = None if client._environment else _MixedEnvironments().warn
+        self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter, warn, self.addresses.add)
+        self.forget_after_fork()
+        fork_safety.watch(self)
+
+    def forget_after_fork(self) -> None:
+        """A child has none of its parent's open calls, and a thread of the parent may have held the lock of a balancer."""
+        #: The key is the name of the service, or the question if that has filters.
+        self.services: RecentMap[CalledService] = RecentMap(_MAX_BALANCERS)
+
+    def add(self, name: str, question: _Question) -> CalledService:
+        key = question if question.filters else name
+        return self.services.get(key) or self.services.setdefault(key, CalledService(question, Balancer(name, self._settings)))
+
+
+_caches: weakref.WeakKeyDictionary[ManifestClient, CachedRegistry] = weakref.WeakKeyDictionary()
+_groups: weakref.WeakKeyDictionary[CachedRegistry, RecentMap[Group]] = weakref.WeakKeyDictionary()
+
+
+def cache_of(client: ManifestClient) -> CachedRegistry:
+    """The cache ends its watches when its client is closed or collected. So it must not keep the client alive."""
+    return _caches.get(client) or _caches.setdefault(client, CachedRegistry(cast(ManifestClient, weakref.proxy(client))))
+
+
+def group_of(cache: CachedRegistry, interface: str, zone: str, reporter: Optional[Reporter]) -> Group:
+    groups, key = _groups.setdefault(cache, RecentMap(_MAX_GROUPS)), (interface, zone, reporter)
+    return groups.get(key) or groups.setdefault(key, Group(cache._client, interface, zone, reporter))
+
+
+class _MixedEnvironments:
+    """Warns once. This is no method of ``Group``, so that its balancers form no cycle with it."""
+
+    _has_warned = False
+
+    def warn(self, service: str, environments: Sequence[str]) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            _logger.warning(
+                "Calls to the service '%s' go to instances in the environments %s, because the client has no environment. "
+                "Set MANIFEST_ENVIRONMENT, or pass environment to ManifestClient.",
+                service,
+                " and ".join(environments),
+            )
