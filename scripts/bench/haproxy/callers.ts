@@ -13,6 +13,7 @@ import { withHttpLibraries } from '../../../test/harness/http-libraries.ts';
 import { startPython } from '../../../test/harness/python.ts';
 import { toolPath } from '../../../test/harness/tools.ts';
 import { patienceMs, waitFor } from '../../../test/harness/wait-for.ts';
+import { limitedUser } from './instances.ts';
 
 export const callsAtOnce = 16;
 const attemptTimeoutMs = 2_000;
@@ -26,8 +27,11 @@ export interface Service {
 }
 
 export interface Caller {
-  /** Makes this many calls, of which every fourth is a POST. Returns how many did not get the status 200. */
-  failuresOf(count: number): Promise<number>;
+  /**
+   * Makes this many calls, of which every fourth is a POST. Returns how many did not get the status 200.
+   * @param hasLimitedUser adds the calls of that user, which do not count, and gives each call its own URL
+   */
+  failuresOf(count: number, hasLimitedUser?: boolean): Promise<number>;
   stop(): void;
 }
 
@@ -43,10 +47,19 @@ async function works(send: Send, url: string, init: RequestInit = {}): Promise<b
   }
 }
 
-async function failuresOf(send: Send, url: string, count: number): Promise<number> {
+/** A quarter of the calls do, at irregular intervals. `httpx_caller.py` has the same formula. */
+const followsLimitedCall = (number: number): boolean => number ** 3 % 1_013 < 253;
+
+async function failuresOf(send: Send, url: string, count: number, hasLimitedUser = false): Promise<number> {
   let [sent, failures] = [0, 0];
   const keepCalling = async () => {
-    while (sent < count) if (!(await works(send, url, sent++ % 4 ? {} : { method: 'POST', body: 'order' }))) failures++;
+    while (sent < count) {
+      const number = sent++;
+      if (hasLimitedUser && followsLimitedCall(number))
+        await works(send, `${url}limited/${number}`, { headers: limitedUser });
+      const init = number % 4 ? {} : { method: 'POST', body: 'order' };
+      if (!(await works(send, hasLimitedUser ? `${url}${number}` : url, init))) failures++;
+    }
   };
   await Promise.all(Array.from({ length: callsAtOnce }, keepCalling));
   return failures;
@@ -55,7 +68,7 @@ async function failuresOf(send: Send, url: string, count: number): Promise<numbe
 export function withFetch({ name, registryUrl }: Service): Caller {
   const client = new ManifestClient(registryUrl);
   const send = fetchByName(client, { attemptTimeoutMs });
-  return { failuresOf: (count) => failuresOf(send, `http://${name}/`, count), stop: () => client.close() };
+  return { failuresOf: (...given) => failuresOf(send, `http://${name}/`, ...given), stop: () => client.close() };
 }
 
 export function withHttpx({ name, registryUrl }: Service): Caller {
@@ -65,8 +78,8 @@ export function withHttpx({ name, registryUrl }: Service): Caller {
   child.stderr.pipe(process.stderr);
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return {
-    async failuresOf(count) {
-      child.stdin.write(`${count}\n`);
+    async failuresOf(count, hasLimitedUser = false) {
+      child.stdin.write(`${count} ${hasLimitedUser}\n`);
       const { done, value } = await lines.next();
       if (done) throw new Error('The caller with httpx has ended early. Its output above names the cause.');
       return Number(value);
@@ -91,7 +104,7 @@ export async function throughHaproxy({ ports }: Service): Promise<Caller> {
   } finally {
     rmSync(directory, { recursive: true });
   }
-  return { failuresOf: (count) => failuresOf(fetch, url, count), stop: () => child.kill() };
+  return { failuresOf: (...given) => failuresOf(fetch, url, ...given), stop: () => child.kill() };
 }
 
 /** HAProxy repeats the same requests as a call by name, and takes an instance out after three errors in a row. */

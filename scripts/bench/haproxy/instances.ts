@@ -1,4 +1,4 @@
-/** The four instances of a measured service, and the ways in which the first of them fails. */
+/** The four instances of a measured service, the ways in which the first of them fails, and a limit for one user. */
 
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
@@ -43,14 +43,39 @@ export const faults: Readonly<Record<string, Fault>> = {
   'is five times as slow': (server) => handleWith(server, worksFor(5 * workMs)),
 };
 
+/** The header of the user who has exceeded a rate limit. */
+export const limitedUser = { 'x-user': 'limited' } as const;
+
+/** Three instances cannot carry the 16 open calls, so the pause of a healthy instance costs calls. */
+const capacity = 5;
+
+function limitOneUser(server: Server): void {
+  let open = 0;
+  handleWith(server, (request, response) => {
+    if (request.headers['x-user'] === limitedUser['x-user']) return answers(429)(request, response);
+    if (open >= capacity) return answers(503)(request, response);
+    open++;
+    setTimeout(() => {
+      open--;
+      response.end('ok');
+    }, workMs);
+  });
+}
+
 export interface Instances {
   /** Gives the first instance a fault. */
   fail(fault: Fault): void;
+  /** Lets all instances answer 429 to one user, and 503 while they are full. */
+  limitOneUser(): void;
   stop(): void;
 }
 
 export async function startInstances(ports: readonly number[]): Promise<Instances> {
   const servers = ports.map((port) => createServer(works).listen(port, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));
-  return { fail: (fault) => fault(servers[0] as Server), stop: () => servers.forEach(close) };
+  return {
+    fail: (fault) => fault(servers[0] as Server),
+    limitOneUser: () => servers.forEach(limitOneUser),
+    stop: () => servers.forEach(close),
+  };
 }

@@ -1,5 +1,5 @@
 /**
- * Counts the calls that fail while one of four instances fails, for calls by name and for a tuned HAProxy. All columns of
+ * Counts the calls that fail while one of four instances fails or one user is limited, for calls by name and for a tuned HAProxy. All columns of
  * a row get the same requests at the same time, each with instances of its own.
  */
 import { ManifestClient } from '../../../src/client/index.ts';
@@ -17,14 +17,21 @@ const margin = callsAtOnce / 2;
 if (!httpLibraries) throw new Error(`The benchmark needs the HTTP libraries of Python. ${howToInstall}`);
 if (!haproxy) throw new Error('The benchmark needs HAProxy. Install the package "haproxy".');
 
+/** The argument selects the rows whose titles contain it. */
+const [selected = ''] = process.argv.slice(2);
+const rows = Object.entries({ ...faults, 'is healthy like the others, and one user gets 429': undefined }).filter(
+  ([title]) => title.includes(selected),
+);
+if (rows.length === 0) throw new Error('Usage: npm run tool -- bench:haproxy [PART_OF_THE_TITLE_OF_A_ROW]');
+
 const cluster = await startCluster({ nodes: 1 });
 const client = new ManifestClient(cluster.urls);
 
-/** Returns how many of the measured calls have failed. */
+/** Returns how many of the measured calls have failed. Without a fault, one user is limited. */
 async function measure(
   name: string,
   startCaller: (service: Service) => Caller | Promise<Caller>,
-  fault: Fault,
+  fault: Fault | undefined,
 ): Promise<number> {
   const ports = await freePorts(instanceCount);
   const instances = await startInstances(ports);
@@ -38,8 +45,9 @@ async function measure(
     }
     caller = await startCaller({ name, ports, registryUrl: cluster.url(0) });
     if ((await caller.failuresOf(warmUpCalls)) > 0) throw new Error(`Calls to ${name} have failed without a fault.`);
-    instances.fail(fault);
-    return await caller.failuresOf(measuredCalls);
+    if (fault) instances.fail(fault);
+    else instances.limitOneUser();
+    return await caller.failuresOf(measuredCalls, !fault);
   } finally {
     caller?.stop();
     instances.stop();
@@ -50,7 +58,7 @@ try {
   const worse: string[] = [];
   console.log(`Failed calls of ${measuredCalls}:\n`);
   console.log('| one of four instances | `fetch` | httpx | HAProxy |\n| --- | --- | --- | --- |');
-  for (const [row, [title, fault]] of Object.entries(faults).entries()) {
+  for (const [row, [title, fault]] of rows.entries()) {
     const [byFetch, byHttpx, byHaproxy] = await Promise.all([
       measure(`fetch-${row}`, withFetch, fault),
       measure(`httpx-${row}`, withHttpx, fault),
