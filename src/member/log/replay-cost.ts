@@ -16,10 +16,10 @@ export class ReplayCost {
   /** The cost of the changes that are events of their own. */
   ofEvents = 0;
   #ofRuns = 0;
-  #ofHeartbeats = 0;
+  heartbeats = 0;
 
   get total(): number {
-    return this.ofChanges + this.#ofHeartbeats;
+    return this.ofChanges + this.heartbeats * costOfHeartbeat;
   }
 
   /** The part that a snapshot removes for good. Heartbeats never end, so their cost soon returns. */
@@ -36,12 +36,12 @@ export class ReplayCost {
   }
 
   renewed(heartbeats: number): void {
-    this.#ofHeartbeats += heartbeats * costOfHeartbeat;
+    this.heartbeats += heartbeats;
   }
 
   reset(): void {
     this.ofEvents = 0;
     this.#ofRuns = 0;
-    this.#ofHeartbeats = 0;
+    this.heartbeats = 0;
   }
 }
