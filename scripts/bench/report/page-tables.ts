@@ -45,6 +45,8 @@ const lookups: Pair = ['lookups', 'linearizable', 'gRPC', 'range', rate];
 const registrations: Pair = ['registrations', '256 in flight', 'gRPC', 'grant and put', rate];
 const restart = (key: string, unit: string): Pair => ['restart', 'all members killed', 'lookup', 'range', key, unit];
 const resume = (key: string): Place => ['300 watches resume', 'manifest', 'watch', key];
+const calm: Place = ['until calm, last round', 'manifest', 'heartbeat', 'cpuSinceStart'];
+const calmWithAgents: Place = ['all members killed', 'manifest', 'lookup', 'cpuUntilCalm'];
 const idle = (key: string, unit: string): Pair => ['ordinary', 'idle', 'none', 'none', key, unit];
 const ordinary = (key: string, unit = ''): Pair => [
   'ordinary',
@@ -172,6 +174,8 @@ const restarting: PageTable = {
     beside('CPU time until all members respond', restart('cpuSeconds', 's')),
     alone('from then until 300 resumed watches have their events', 'restart', resume('watchesMs'), 'ms'),
     alone('CPU time for these watches', 'restart', resume('cpuSeconds'), 's'),
+    alone('CPU time from the start until the cluster is calm again', 'restart', calm, 's'),
+    alone('the same with 20,000 instances of host agents', 'agent-restart', calmWithAgents, 's'),
   ],
 };
 
