@@ -5,6 +5,8 @@ import type { Metadata } from '../../../src/model/records.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { serversLevel } from '../../../src/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
+import { SeededRandom } from '../../transport/random-messages.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 const balancer = 99;
@@ -223,3 +225,34 @@ describe('the workers of one server', () => {
     expect(machine.drained).toEqual([]);
   });
 });
+
+test.each(Array.from({ length: isLongRun ? 100 : 4 }, (_, seed) => seed + 1))(
+  'on the random day %i, workers drain together, and no drain leaves fewer than two machines in use',
+  (seed) => {
+    const random = new SeededRandom(seed);
+    const machine = new Servers();
+    const hosts = [1, 2, 3, 4].map((address) => ({ address, primary: 0, living: [] as string[] }));
+    const inUse = () => hosts.filter(({ living }) => living.some((id) => !machine.drains(id)));
+    for (let step = 1; step <= 80; step++) {
+      const host = random.oneOf(hosts);
+      const { address, living } = host;
+      const action = living.length === 0 ? 'start' : random.oneOf(['start', 'stop', 'kill', 'beat', 'set', 'set']);
+      if (action === 'kill') Object.assign(host, { primary: step, living: [] });
+      if (action === 'start' || action === 'kill') {
+        machine.add(address, [`w${step}`], { manifest_server: `${host.primary}`, manifest_served_as: 'web' });
+        host.living.push(`w${step}`);
+      } else if (action === 'beat') machine.beat(...living);
+      // Without its successor, a killed process would count again until its heartbeats are overdue.
+      else if (action === 'stop' && (living.length > 1 || host.primary === 0)) machine.stop(...living.splice(0, 1));
+      else if (action === 'set') {
+        const before = inUse().length;
+        machine.set(
+          random.oneOf(living),
+          random.oneOf([drain, undo, ofRun(`run-${address}`), endOf(`run-${address}`)]),
+        );
+        expect(inUse().length).toBeGreaterThanOrEqual(Math.min(before, 2));
+      }
+      for (const each of hosts) expect(new Set(each.living.map((id) => machine.drains(id))).size).toBeLessThan(2);
+    }
+  },
+);
