@@ -1,6 +1,7 @@
 import { needsHeartbeats } from '../../../../model/checks/checks.ts';
 import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../model/drains/guard.ts';
 import { shortfallText } from '../../../../model/drains/refusal.ts';
+import { apartFrom, workersOf } from '../../../../model/drains/servers.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
 import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
@@ -54,13 +55,26 @@ export function effectsOf(
     const when = isTakenAsUp(instance) ? '' : ` as soon as it is up. It is ${instance.status} now`;
     return [{ text: `Clients send requests to this instance again${when}.` }];
   }
-  const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;
+  return effectsOfLeaving(kind, instance, others);
+}
+
+function effectsOfLeaving(
+  kind: ActionKind,
+  instance: InstanceRecord,
+  listed: readonly InstanceRecord[],
+): readonly Effect[] {
+  const workers = workersOf(instance, listed);
+  const [leaving, others] =
+    kind === 'drain' ? [[instance, ...workers], apartFrom(instance, listed)] : [[instance], listed];
+  const after = kind === 'drain' ? [...others, ...leaving.map((each) => ({ ...each, draining: true }))] : others;
   return [
-    ...minimumAfter(kind, instance, others),
+    ...(leaving.length > 1 ? [{ text: `All ${leaving.length} workers of this server drain together.` }] : []),
+    // A server that loses one of its workers still counts.
+    ...(kind === 'drain' || !workers.some(isServing) ? minimumAfter(kind, instance, listed) : []),
     ...remainderOf(instance, others),
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
-    ...lostListings(instance, [...others, instance], after),
+    ...lostListings(instance, [...others, ...leaving], after),
     { text: kind === 'drain' ? drainText(others) : deregistrationText(instance) },
   ];
 }
