@@ -54,8 +54,16 @@ interface Serving {
   readonly environment: Environment | undefined;
 }
 
-/** What the services of this process use, until their stop begins. */
-const inUse = new Set<{ readonly server: NodeServer | undefined; readonly close: ServeOptions['close'] }>();
+/** What a service uses, and may share with another service of the process. */
+interface Resources {
+  readonly server: NodeServer | undefined;
+  readonly close: ServeOptions['close'];
+  /** False once the program has ended the registration itself, without `stop`. */
+  isKept(): boolean;
+}
+
+/** The resources of the services whose stop has not begun. */
+const inUse = new Set<Resources>();
 
 export async function serve(
   serving: Serving,
@@ -68,16 +76,17 @@ export async function serve(
   // Calls for the previous owner of the address arrive as soon as the port is open, so the check begins at once.
   const traffic = server && trafficOf(serverOf(server));
   const stopAccepting = traffic?.accept(mark);
-  const own = { server: server && serverOf(server), close: options.close };
-  const isUsed = (part: keyof typeof own): boolean =>
-    !!own[part] && [...inUse].some((each) => each[part] === own[part]);
+  let instance: KeptRegistration | undefined;
+  const isKept = (): boolean => instance?.state !== 'stopped';
+  const own: Resources = { server: server && serverOf(server), close: options.close, isKept };
+  const isUsed = (part: 'server' | 'close'): boolean =>
+    !!own[part] && [...inUse].some((each) => each[part] === own[part] && each.isKept());
   inUse.add(own);
   const [starting, following] = [new AbortController(), new AbortController()];
   const registering = register(serving, service, options, traffic?.checksMarks ? mark : undefined, {
     starting: starting.signal,
     following: following.signal,
   });
-  let instance: KeptRegistration | undefined;
   let stopping: Promise<void> | undefined;
   const leave = async (reason?: string): Promise<void> => {
     inUse.delete(own);

@@ -191,3 +191,12 @@ test.each([
   expect([ends, server.listening]).toEqual([Array(count).fill(true), count === 1]);
   await services[1]?.stop();
 });
+
+test('a name whose registration has ended keeps no server open', async () => {
+  const server = createServer().listen(0);
+  const [old, last] = [await serve(server, {}, 'mailer'), await serve(server, {}, 'notify')];
+  await old.instance.stop();
+  await last.stop();
+  expect(server.listening).toBe(false);
+  await old.stop();
+});

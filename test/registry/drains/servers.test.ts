@@ -231,7 +231,8 @@ test.each(Array.from({ length: isLongRun ? 100 : 4 }, (_, seed) => seed + 1))(
   (seed) => {
     const random = new SeededRandom(seed);
     const machine = new Servers();
-    const hosts = [1, 2, 3, 4].map((address) => ({ address, primary: 0, living: [] as string[] }));
+    const hostAt = (address: number) => ({ address, primary: 0, living: [] as string[] });
+    const hosts = [hostAt(1), hostAt(2), hostAt(3), hostAt(4)] as const;
     const inUse = () => hosts.filter(({ living }) => living.some((id) => !machine.drains(id)));
     for (let step = 1; step <= 80; step++) {
       const host = random.oneOf(hosts);
@@ -247,7 +248,7 @@ test.each(Array.from({ length: isLongRun ? 100 : 4 }, (_, seed) => seed + 1))(
       else if (action === 'set') {
         const before = inUse().length;
         machine.set(
-          random.oneOf(living),
+          living[random.integer(living.length)] ?? '',
           random.oneOf([drain, undo, ofRun(`run-${address}`), endOf(`run-${address}`)]),
         );
         expect(inUse().length).toBeGreaterThanOrEqual(Math.min(before, 2));
