@@ -25,6 +25,8 @@ export type Input = { readonly atMs: number } & (
       readonly registeredAtMs: number;
       /** The instance has recovered through a heartbeat, which proves that its own process runs. */
       readonly isAlive: boolean;
+      /** It is false below `serversLevel`. */
+      readonly notesDrains?: boolean;
     } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
   | {
@@ -65,7 +67,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
     case 'absence':
       if (input.hasServed) leave(roster, input, hasTwin, isRefined);
       else if (!dropDeadWorker(roster, input))
-        follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen);
+        follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen, input.heartbeatMs !== undefined);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
       break;
@@ -111,7 +113,10 @@ function arrive(
     roster.failureSeries = roster.failureSeries.filter((series) => !isEndedBy(series, arrival)); // Rule 7.
   const vacancy = placeFor(roster, arrival, hasTwin);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
-  if (note) roster.notes.delete(note.of.id);
+  if (note && (note.of.fate !== 'drained' || note.of.id === id)) roster.notes.delete(note.of.id);
+  // Rule 2: a dead id that passes its probe again has taken the place of its drained successor.
+  if (arrival.notesDrains && vacancy?.of.fate === 'drained' && vacancy.of.id !== id)
+    roster.notes.set({ of: vacancy.of });
   if (vacancy) roster.close(vacancy);
   // Rule 1: after a failure, the old registration can pass its probe at its successor's address until it expires.
   else if (isRefined && !arrival.isAlive && roster.failureSeries.length > 0 && hasTwin(roster, arrival))
@@ -150,26 +155,33 @@ function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, ha
   if (heartbeatMs === undefined || seen.fate !== 'unhealthy' || !isFailure(seen)) return false;
   const drained = roster.notes.newest()?.of;
   if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs) return false;
-  const isSuccessorDrained = seen.site !== undefined && seen.site === drained.site;
+  const isSuccessorDrained = [roster.notes, roster.vacancies].some((each) => each.own(seen)?.of.fate === 'drained');
   if (!isSuccessorDrained && !hasTwin(roster, seen)) return false;
-  roster.notes.delete(drained.id);
-  roster.open(vacancyAfter(undefined, drained));
+  giveVacancy(roster, drained);
   return true;
 }
 
 /**
- * Rule 2: a safe restart also drains a killed worker that still seemed to serve. That worker does not return, because its
- * successor is the surplus. A returned worker may have closed its vacancy, and left another one of the site.
+ * Rule 2: a killed worker is drained with its server, and does not return. Its successor is surplus, or is drained without
+ * a vacancy. A returned worker may have closed the vacancy of the dead one, and left another one of the site.
  */
 function dropDeadWorker(roster: Roster, { seen, heartbeatMs, isWorker }: Absence): boolean {
   if (!isWorker || heartbeatMs === undefined || seen.fate !== 'unhealthy') return false;
   const vacancy = roster.vacancies.own(seen);
-  if (vacancy?.of.drain !== 'restart' || (roster.surplus.at(-1) ?? 0) <= seen.atMs) return false;
-  // A worker whose checks fail is still alive.
-  if (heartbeatMs > vacancy.of.atMs) return false;
-  roster.surplus.pop();
+  // A worker that has sent heartbeats since the restart began is a new one, whose checks fail.
+  if (!vacancy?.of.drain || (vacancy.of.drain !== 'other' && heartbeatMs > vacancy.of.atMs)) return false;
+  const hasSurplus = (roster.surplus.at(-1) ?? 0) > seen.atMs;
+  const drained = roster.notes.newest()?.of;
+  if (!hasSurplus && drained?.fate !== 'drained') return false;
   roster.close(vacancy);
+  if (hasSurplus) roster.surplus.pop();
+  else if (drained) giveVacancy(roster, drained);
   return true;
+}
+
+function giveVacancy(roster: Roster, drained: InstanceObservation): void {
+  roster.notes.delete(drained.id);
+  roster.open(vacancyAfter(undefined, drained));
 }
 
 /** Rule 8 keeps the last minimum. An instance that leaves after a retirement (rule 9) does not bring it back. */
@@ -190,10 +202,13 @@ function withKeptAlarm({ vacancies }: Roster, seen: InstanceObservation): Instan
 }
 
 /** Rules 2 to 4: notes what has become of an instance that did not serve before either. */
-function follow(roster: Roster, observation: InstanceObservation): void {
+function follow(roster: Roster, observation: InstanceObservation, notesDrains: boolean): void {
   const { id, fate } = observation;
   // A process that returns from a safe restart with a new id is ready, but still drained.
-  const vacancy = fate === 'drained' ? roster.vacancies.own(observation) : roster.vacancies.get(id);
+  const atSite = fate === 'drained' ? roster.vacancies.own(observation) : undefined;
+  // Under a plain drain, a worker leaves its sibling in its place.
+  const isTaken = notesDrains && atSite?.of.fate === 'drained' && atSite.of.drain === 'other';
+  const vacancy = atSite && !isTaken ? atSite : roster.vacancies.get(id);
   const before = (vacancy ?? roster.starters.get(id) ?? roster.notes.get(id))?.of;
   const isStillStarting = before?.fate === 'starting' && !isGone(observation) && fate !== 'drained';
   const seen: InstanceObservation = isStillStarting
@@ -204,6 +219,7 @@ function follow(roster: Roster, observation: InstanceObservation): void {
   roster.notes.delete(id);
   if (vacancy) update(roster, vacancy, seen);
   else if (seen.fate === 'starting') roster.starters.set({ of: seen });
+  else if (notesDrains && fate === 'drained') roster.notes.set({ of: before?.fate === 'drained' ? before : seen });
   else if (before && isFailure(seen)) {
     // Rule 2: the first instance of a service is never an additional one.
     if (roster.usual === 0 && before.fate === 'starting') roster.open(vacancyAfter(undefined, seen));
