@@ -104,6 +104,7 @@ export class CallerByName {
     const { truth } = this.#fleet;
     const { place } = truth.at(address);
     const failure = outcome === 200 ? undefined : String(outcome).replace('misdirected', 'connection');
-    if (this.#witness && place) truth.attempts.note({ witness: this.#witness, place, atMs: truth.nowMs, failure });
+    if (this.#witness && place && outcome !== 'descriptors')
+      truth.attempts.note({ witness: this.#witness, place, atMs: truth.nowMs, failure });
   }
 }

@@ -33,6 +33,7 @@ const outcomes = {
 } as const satisfies Partial<Record<HiddenFault['kind'], Outcome>>;
 
 export function deliver(truth: Truth, { fromHost, address, mark, isBad }: Request, random: SimulatedRandom): Delivery {
+  if (truth.lacksFiles(fromHost)) return { outcome: 'descriptors' };
   const { place, leftMs } = truth.at(address);
   if (!place || truth.isWalled(fromHost, place.service) || leftMs < Infinity || place.has('power'))
     return { outcome: 'connection', isSilent: true };

@@ -111,6 +111,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     },
     cut: (machine) => machine.cut(forMs),
     firewall: (machine) => hinder('firewall', machine),
+    'no-files': (machine) => hinder('no-files', machine),
     'bad-url': (machine) => hinder('bad-url', machine),
     'lose-events': (machine) => machine.disturbEngine('lose-events', forMs),
     'break-events': (machine) => machine.disturbEngine('break-events', forMs),

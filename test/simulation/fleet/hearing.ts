@@ -84,6 +84,27 @@ export class Hearing {
     return Math.min(...places.map(sinceMsAt));
   }
 
+  /** Whether a caller with one of these names may have reported that it could not send its calls. */
+  mayLackFiles(names: readonly string[]): boolean {
+    const { truth } = this.#fleet;
+    return truth.witnesses.some(
+      ({ name, host }) => names.includes(name) && truth.lacksFiles(host, truth.nowMs - endedMs),
+    );
+  }
+
+  /** Whether the registry must know that a process of this service cannot send its calls. */
+  lacksFiles(): boolean {
+    const { truth } = this.#fleet;
+    const due = truth.callerFaults.filter((each) => each.kind === 'no-files' && this.#hasLasted(each, this.#dueMsOf()));
+    return truth.witnesses.some(
+      (each) =>
+        each.place?.service === this.#service &&
+        this.isSteady(each.place) &&
+        this.isHeard(each) &&
+        due.some(({ host }) => host === each.host),
+    );
+  }
+
   mayBeReported(places = this.places): boolean {
     return this.#witnesses.some((each) => places.some((place) => this.mayHaveFailed(place, each)));
   }

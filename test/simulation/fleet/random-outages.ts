@@ -10,15 +10,18 @@ export function randomOutage(random: SimulatedRandom): string {
   const hosts = hostNames(4);
   const ofPay = hosts.slice(random.pick([1, 1, 2]));
   const some = () => random.shuffled(ofPay).slice(random.integer(ofPay.length)).sort();
-  const trouble = random.pick([
-    'provider-fails',
-    'provider-fails',
-    `${random.pick(['crash', 'kill'])} db h4`,
-    'firewall h1 to=pay',
-    `bad-url h1 to=pay${random.pick(['', ' share=67'])}`,
-    `answer-${random.pick([500, 503])} pay ${random.pick([ofPay, some()])} share=${random.pick([20, 33, 33, 67])}`,
-    `restart pay ${random.pick([ofPay, some()])} answers=500`,
-  ]);
+  const lacksFiles = random.fork('files').chance(0.1);
+  const trouble = lacksFiles
+    ? 'no-files h1'
+    : random.pick([
+        'provider-fails',
+        'provider-fails',
+        `${random.pick(['crash', 'kill'])} db h4`,
+        'firewall h1 to=pay',
+        `bad-url h1 to=pay${random.pick(['', ' share=67'])}`,
+        `answer-${random.pick([500, 503])} pay ${random.pick([ofPay, some()])} share=${random.pick([20, 33, 33, 67])}`,
+        `restart pay ${random.pick([ofPay, some()])} answers=500`,
+      ]);
   const uses = trouble.includes(' db ') ? 'db' : 'provider';
   const health = random.pick(healths);
   const ids = (health === 'heartbeats' || health === 'both') && random.chance(0.5) ? ' ids=new' : '';

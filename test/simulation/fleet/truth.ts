@@ -69,9 +69,10 @@ export interface HiddenFault extends Period {
  * A period in which the callers on a host fail by their own fault. They still reach the members.
  * - `firewall`: they reach no instance.
  * - `bad-url`: they ask for something to which every instance answers 500.
+ * - `no-files`: they lack the file descriptors for further connections, and so send nothing.
  */
 export interface CallerFault extends Period {
-  readonly kind: 'firewall' | 'bad-url';
+  readonly kind: 'firewall' | 'bad-url' | 'no-files';
   readonly host: string;
   /** The label of the only service whose calls fail. */
   readonly to: string | undefined;
@@ -229,6 +230,10 @@ export class Truth {
 
   isWalled(host: string, service: Service): boolean {
     return this.faultsOf(host, service).some(({ kind }) => kind === 'firewall');
+  }
+
+  lacksFiles(host: string, fromMs = this.nowMs): boolean {
+    return this.callerFaults.some((each) => each.kind === 'no-files' && each.host === host && each.untilMs > fromMs);
   }
 
   /** Returns whether the dependency that a service `uses` fails. */

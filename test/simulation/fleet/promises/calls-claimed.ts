@@ -81,8 +81,10 @@ export class CallsClaimed {
   }
 
   #judgeFact({ seen, service, instances = [], callers, calls, failures, host, at, text }: ServiceFact): void {
-    if (!callers || calls === undefined || failures === undefined) return;
     const { story, truth } = this.#fleet;
+    if (seen === 'unsent_calls')
+      story.expect('5-false-shortage', this.#hearing.mayLackFiles(callers ?? []), `${callers} lacked nothing: ${text}`);
+    if (!callers || calls === undefined || failures === undefined) return;
     const all = placesIn(this.#fleet, this.#service, service);
     const places = instances.length > 0 ? this.#named(all, instances) : truth.places;
     const isCurrent = seen !== 'past_calls';

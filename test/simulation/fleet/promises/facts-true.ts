@@ -9,6 +9,9 @@ import { SeenCalls } from '../seen-calls.ts';
 import { deaths, type Place, type SpellKind, silences } from '../truth.ts';
 import { eventsBehind } from './cause-true.ts';
 
+/** The manual states this limit of a fact's list. */
+const maxListed = 20;
+
 /** These are judged by `calls-claimed.ts`. */
 const ofCalls: readonly string[] = ['calls', 'some_calls', 'past_calls', 'unsent_calls'];
 
@@ -59,7 +62,9 @@ export class FactsTrue {
     if (!instances) return;
     const { story } = this.#fleet;
     const ids = placesIn(this.#fleet, this.#service, service).flatMap((place) => place.ids);
-    const isListed = instances.every((id) => ids.includes(id)) && new Set(instances).size === instances_total;
+    const isListed =
+      instances.every((id) => ids.includes(id)) &&
+      new Set(instances).size === Math.min(instances_total ?? 0, maxListed);
     story.expect('5-false-instances', isListed, `a fact lists ${instances} as ${instances_total} instances: ${text}`);
     // Only the subject of the first sentence names the instances of the list.
     const [, names, more] = /^(?:[^.,]*, )?[^.,]*instances ([^.]*?) and (\d+) more/i.exec(text) ?? [];
@@ -86,18 +91,27 @@ export class FactsTrue {
   }
 
   #holds(seen: string, place: Place, atMs: number): boolean {
-    const { truth } = this.#fleet;
-    const { service } = place;
+    const { truth, day } = this.#fleet;
+    const { service, installed } = place;
     const befell = (kinds: readonly SpellKind[]) => hasBefallen(truth, place, kinds, atMs);
     const hadOutage = truth.outages.some(({ fromMs }) => fromMs <= truth.nowMs);
     const crashes = crashesOf(service);
+    // The drain of a node covers a service that is added to it later.
+    const isDrained = () =>
+      befell(['drain']) ||
+      day.events.some(
+        (each) =>
+          each.verb === 'reboot' &&
+          each.words.at(-1)?.split(',').includes(place.host) &&
+          each.atMs < (installed[0]?.atMs ?? 0),
+      );
     const rules: Record<string, () => boolean> = {
       crash: () => befell(crashes),
       check: () => befell(eventsBehind('check', service)),
       // The time of a silence can be that of the expiry.
       heartbeats: () => hasBefallen(truth, place, eventsBehind('heartbeats', service), atMs - ttl.remove_after * 1_000),
       // Kubernetes also deletes the pods of a dead node.
-      drain: () => befell(service.health === 'pods' ? ['stopped', 'power'] : ['drain']),
+      drain: () => (service.health === 'pods' ? befell(['stopped', 'power']) : isDrained()),
       stop: () => befell(eventsBehind('deregistration', service)),
       reported: () => befell(eventsBehind('source', service)),
       unconfirmed: () => service.health === 'pods' && (hadOutage || befell(troubles)),
@@ -109,7 +123,7 @@ export class FactsTrue {
         befell(troubles) &&
         truth.placesOf(service.label).some((each) => each.spells.size > 1 || each.starts > service.workers),
       update: () => befell(troubles),
-      safe_restart: () => befell(['drain']),
+      safe_restart: isDrained,
       release: () => truth.placesOf(service.label).some(hasRelease),
       outage: () => befell(troubles) || new SeenCalls(truth, [place]).failedBetween(0).length > 0,
     };

@@ -27,7 +27,9 @@ export class WitnessesHeard {
       const isCalm = headline.includes('no service needs attention');
       story.expect('4-firewall-unreported', !isCalm, `status is calm, although ${host} reaches no instance`);
     }
-    if (!this.#hearing.mayBeReported())
+    if (this.#hearing.lacksFiles())
+      story.expect('4-shortage-unreported', !!problem && !!row, `${reads}, although it cannot send its calls`);
+    if (!this.#hearing.mayBeReported() && !this.#hearing.mayLackFiles([this.#service.name]))
       story.expect('4-false-call-alarm', !verdict?.failing_calls, `${reads}, although its instances answer`);
   }
 
