@@ -174,6 +174,27 @@ const withPrograms: readonly OnRequest[] = [
     coveredBy: ['api/xds/stream', 'process/xds/clients'],
     knownBug: 'An xDS client is not sent the changed endpoints of its service',
   },
+  {
+    file: 'process/xds/envoy',
+    coveredBy: ['api/xds/envoy'],
+    knownBug: 'A changed cluster of Envoy is not sent its endpoints again',
+  },
+  {
+    file: 'process/xds/situations',
+    coveredBy: ['api/xds/envoy', 'api/xds/regions', 'api/xds/zones', 'process/xds/clients'],
+    knownBug: 'Envoy gets no weights of instances',
+  },
+  {
+    file: 'process/programs/keycloak',
+    coveredBy: ['server/sign-in/providers', 'server/security/jwt/recipes'],
+    knownBug: null,
+  },
+  {
+    file: 'process/slow-network/members',
+    coveredBy: ['member/log/unsent-writes', 'process/faults'],
+    knownBug: 'A write that never left its member has an unknown outcome',
+  },
+  { file: 'process/arm64', coveredBy: ['process/released-data'], knownBug: null },
 ];
 
 /** Each of these starts a real Kubernetes API server, which the gate does not install. */

@@ -20,6 +20,22 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A changed cluster of Envoy is not sent its endpoints again',
+    file: 'src/api/xds/stream.ts',
+    search: 'if (nonce === this.#lastAnswered) this.#assignments.sendAgain();',
+    replacement: '',
+    caughtBy: [{ test: 'test/api/xds/envoy.test.ts', named: 'repeats an acknowledgement' }],
+  },
+  {
+    problem: null,
+    title: 'Envoy gets no weights of instances',
+    file: 'src/api/xds/messages.ts',
+    search: '[{ endpoint, load_balancing_weight: { value } }]',
+    replacement: '[{ endpoint }]',
+    caughtBy: [{ test: 'test/api/xds/envoy.test.ts', named: 'endpoints have their weights' }],
+  },
+  {
+    problem: null,
     title: 'An xDS stream stays open after its token was deleted',
     file: 'src/api/xds/stream.ts',
     search: "else call.signal.addEventListener('abort', aborted, { once: true });",

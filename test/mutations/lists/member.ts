@@ -245,6 +245,22 @@ export const memberMutations: readonly Mutation[] = [
     caughtBy: [{ test: 'test/member/log/pending-writes.test.ts' }],
   },
   {
+    problem: null,
+    title: 'A write that never left its member has an unknown outcome',
+    file: 'src/member/log/replica.ts',
+    search: 'this.calls.dropped(message);',
+    replacement: 'continue;',
+    caughtBy: [{ test: 'test/member/log/unsent-writes.test.ts', named: 'never left its member' }],
+  },
+  {
+    problem: null,
+    title: 'A dropped copy of a write makes its member forget the copies that have left',
+    file: 'src/member/log/pending-writes.ts',
+    search: '      row.copiesOut--;\n    }',
+    replacement: '      row.copiesOut = 0;\n    }',
+    caughtBy: [{ test: 'test/member/log/unsent-writes.test.ts', named: 'if one copy has left' }],
+  },
+  {
     problem: 34,
     title: 'A write that may be in a log is said to have failed for certain',
     file: 'src/member/log/pending-writes.ts',
