@@ -1,4 +1,5 @@
 import semver from 'semver';
+import { meantByName } from '../../model/consul/spellings.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
@@ -46,7 +47,7 @@ async function instanceThatIsUp(
   const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
   const untilMs = performance.now() + timeoutMs;
   for (let found = await reader.run(operations.instances, query); ; ) {
-    const running = found.value.filter(isTakenAsUp);
+    const running = meantByName(found.value).filter(isTakenAsUp);
     const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
     const waitMs = Math.floor(untilMs - performance.now());
     if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
