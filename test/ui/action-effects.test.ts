@@ -77,3 +77,11 @@ it('predicts the decision of the guard from the greatest minimum of the environm
   ]);
   expect(warningsOf('deregister', a, b)).toEqual([expect.stringContaining('does not prevent a deregistration')]);
 });
+
+it('drains all workers of a server, but deregisters only one', () => {
+  const metadata = { manifest_server: 'a', min_up: 1 };
+  const [one, other] = [instanceWith('a', { metadata }), instanceWith('b', { metadata })];
+  expect(effectsOf({ kind: 'drain', instance: one }, [one, other], 100)[0]?.text).toContain('All 2 workers');
+  expect(warningsOf('drain', one, other)).toContain('This is the last instance of billing.');
+  expect(warningsOf('deregister', one, other)).toEqual([]);
+});
