@@ -34,8 +34,8 @@ export class Purpose {
   readonly #context: TargetContext;
   readonly #callers: CallerGuard;
   #state: State = { kind: 'undecided' };
-  /** Whether the instance had an alarm from callers at the first attempt to take the turn. */
-  #beganWithAlarm: boolean | undefined;
+  /** The time of the first attempt to take the turn, and whether the instance had an alarm from callers then. */
+  #began: { readonly at: string; readonly hadAlarm: boolean } | undefined;
   /** What the latest attempt has found. The drain hides this, because a drained instance has no alarm. */
   #found = { isInUse: false, repairsCalls: false };
 
@@ -68,8 +68,10 @@ export class Purpose {
     if (!report) return;
     const { record } = seen;
     const hasAlarm = report.failing.includes(record.id);
-    this.#beganWithAlarm ??= hasAlarm;
-    this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls: hasAlarm && this.#beganWithAlarm };
+    this.#began ??= { at: new Date(this.#context.wallMs()).toISOString(), hadAlarm: hasAlarm };
+    // If about half of the calls fail, the alarm comes and goes, although the failures stay the same.
+    const hadFailures = this.#began.hadAlarm || report.hasFailedSince(record.id, this.#began.at);
+    this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls: hasAlarm && hadFailures };
     await this.#guard(seen, report, this.#state.kind === 'planned');
     if (!record.draining && (!this.#found.isInUse || this.#found.repairsCalls)) await this.#guardRepair(seen, report);
   }
