@@ -62,7 +62,8 @@ function factsOfAlarm({ service, verdict, catalog }: Scene, own: readonly CallFi
   if (!verdict.failing_calls) return [];
   const { instances, since, text } = verdict.failing_calls;
   const incoming = [...withRole(own, 'fails'), ...withRole(own, 'disputed')];
-  const host = sharedHostOf(catalog, own, 'fails')?.name;
+  // The list of the fact also has the disputed instances, which can be on other hosts.
+  const host = withRole(own, 'disputed').length > 0 ? undefined : sharedHostOf(catalog, own, 'fails')?.name;
   const claims = incoming.length > 0 ? { ...aboutCalls(incoming), host } : { callers: [service] };
   const seen = incoming.length > 0 || own.some(({ role }) => role === 'cut_off') ? 'calls' : 'unsent_calls';
   return [{ kind: 'calls', seen, subject: instances[0] ?? service, atMs: Date.parse(since), text, ...claims }];
