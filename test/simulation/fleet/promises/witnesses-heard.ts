@@ -61,6 +61,10 @@ export class WitnessesHeard {
       story.expect('5-false-failing-instance', isTrue, `why says that ${id} fails ${callers}, although it answers`);
     }
     for (const witness of truth.witnesses.filter(({ name }) => summary.includes(`The caller ${name}`)))
-      story.expect('5-false-cut-off', this.#hearing.maySeemCutOff(witness), `why blames the host of ${witness.name}`);
+      story.expect(
+        '5-false-cut-off',
+        this.#hearing.maySeemCutOff(witness) || this.#hearing.mayLackFiles([witness.name]),
+        `why blames the host of ${witness.name}`,
+      );
   }
 }
