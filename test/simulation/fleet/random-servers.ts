@@ -26,8 +26,9 @@ export function randomServers(random: SimulatedRandom): string {
     .slice(random.integer(2))
     .map((host, at) => `${drainSecond + at * random.integer(3)}s drain web ${host} for=${random.pick([10, 30])}`);
   const rolloutSecond = 85 + random.integer(10);
-  const waitSeconds = 45 * hosts.length;
   const habit = random.pick(['', '', ` repeat=${random.integer(20)}`, ' takes=5']);
+  // A repeated command restarts each host twice.
+  const waitSeconds = (habit.includes('repeat') ? 60 : 45) * hosts.length;
   const program = random.pick(['start=1', 'start=1', 'start=1', 'start=8', 'start=never', 'lives=3']);
   const further = [
     `${drainSecond + 3}s ${replace()}`,

@@ -103,7 +103,9 @@ export class CallsExplained {
     const isPlain = programs.size === 1 && !this.#hearing.mayBeReported(others) && !day.snapshotEveryEntries;
     const hadNoFailure = (atMs: number) =>
       new SeenCalls(this.#fleet.truth, places).failedBetween(0, atMs - stopMs).length === 0;
-    if (failing.length > 0 && isPlain && hadNoFailure(Math.min(...changes.map(({ atMs }) => atMs)))) {
+    // A process that restarts between two probes of its agent leaves no trace in the registry.
+    const isSeen = releases.length > 0 || this.#service.health !== 'agent';
+    if (failing.length > 0 && isPlain && isSeen && hadNoFailure(Math.min(...changes.map(({ atMs }) => atMs)))) {
       const [release] = releases;
       const isNamed = release
         ? isBlamed && why.summary.includes(release.program.version)

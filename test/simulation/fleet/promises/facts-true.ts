@@ -67,7 +67,8 @@ export class FactsTrue {
       new Set(instances).size === Math.min(instances_total ?? 0, maxListed);
     story.expect('5-false-instances', isListed, `a fact lists ${instances} as ${instances_total} instances: ${text}`);
     // Only the subject of the first sentence names the instances of the list.
-    const [, names, more] = /^(?:[^.,]*, )?[^.,]*instances ([^.]*?) and (\d+) more/i.exec(text) ?? [];
+    const [, names, more] =
+      /^(?:[^.,]*, )?[^.,]*instances ((?:(?! and |, after )[^.])*) and (\d+) more/i.exec(text) ?? [];
     if (names === undefined) return;
     const counted = names.split(', ').length + Number(more);
     story.expect(
@@ -85,17 +86,18 @@ export class FactsTrue {
     const atMs = fact.at ? msOfTimestamp(fact.at) : 0;
     // The time of a fact about several instances is that of one of them.
     const isTrue =
-      named.every((place) => this.#holds(seen, place, 0)) &&
-      (named.length > 0 ? named : all).some((place) => this.#holds(seen, place, atMs));
+      named.every((place) => this.#holds(fact, place, 0)) &&
+      (named.length > 0 ? named : all).some((place) => this.#holds(fact, place, atMs));
     this.#fleet.story.expect(`5-false-seen-${seen}`, isTrue, `a fact claims "${seen}", which did not happen: ${text}`);
   }
 
-  #holds(seen: string, place: Place, atMs: number): boolean {
+  #holds({ seen = '', text }: ServiceFact, place: Place, atMs: number): boolean {
     const { truth, day } = this.#fleet;
     const { service, installed } = place;
     const befell = (kinds: readonly SpellKind[]) => hasBefallen(truth, place, kinds, atMs);
     const hadOutage = truth.outages.some(({ fromMs }) => fromMs <= truth.nowMs);
     const crashes = crashesOf(service);
+    const isUnsure = text.includes('does not know whether');
     // The drain of a node covers a service that is added to it later.
     const isDrained = () =>
       befell(['drain']) ||
@@ -110,9 +112,10 @@ export class FactsTrue {
       check: () => befell(eventsBehind('check', service)),
       // The time of a silence can be that of the expiry.
       heartbeats: () => hasBefallen(truth, place, eventsBehind('heartbeats', service), atMs - ttl.remove_after * 1_000),
-      // Kubernetes also deletes the pods of a dead node.
-      drain: () => (service.health === 'pods' ? befell(['stopped', 'power']) : isDrained()),
-      stop: () => befell(eventsBehind('deregistration', service)),
+      // Kubernetes also deletes pods that are dead already.
+      drain: () => (service.health === 'pods' ? befell(deaths) : isDrained()),
+      // An agent that has missed the end of a container records a stop, and says that it does not know more.
+      stop: () => befell(service.health === 'container' && isUnsure ? deaths : eventsBehind('deregistration', service)),
       reported: () => befell(eventsBehind('source', service)),
       unconfirmed: () => service.health === 'pods' && (hadOutage || befell(troubles)),
       unchecked: () => hadOutage || befell(troubles),
@@ -163,7 +166,7 @@ export class FactsTrue {
       );
     for (const sentence of [why.summary, row, ...lines]
       .flatMap((text) => text.split('. '))
-      .filter((each) => /crash/i.test(each))) {
+      .filter((each) => /(?<!whether it )crash/i.test(each))) {
       const others = day.services.filter(({ name }) => name !== this.#service.name && sentence.includes(name));
       const crashes = own + crashesAt(others.flatMap((each) => truth.placesOf(each.label)));
       const isTrue = crashes >= (/crash loop/.test(sentence) ? 2 : 1);
