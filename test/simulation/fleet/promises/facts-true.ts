@@ -91,7 +91,7 @@ export class FactsTrue {
     this.#fleet.story.expect(`5-false-seen-${seen}`, isTrue, `a fact claims "${seen}", which did not happen: ${text}`);
   }
 
-  #holds({ seen = '', text }: ServiceFact, place: Place, atMs: number): boolean {
+  #holds({ seen, text }: ServiceFact, place: Place, atMs: number): boolean {
     const { truth, day } = this.#fleet;
     const { service, installed } = place;
     const befell = (kinds: readonly SpellKind[]) => hasBefallen(truth, place, kinds, atMs);
@@ -130,7 +130,7 @@ export class FactsTrue {
       release: () => truth.placesOf(service.label).some(hasRelease),
       outage: () => befell(troubles) || new SeenCalls(truth, [place]).failedBetween(0).length > 0,
     };
-    return rules[seen]?.() ?? false;
+    return seen !== undefined && (rules[seen]?.() ?? false);
   }
 
   /** A process that has only registered again has not restarted. */
