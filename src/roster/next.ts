@@ -174,8 +174,9 @@ function dropDeadWorker(roster: Roster, { seen, heartbeatMs, isWorker }: Absence
   const drained = roster.notes.newest()?.of;
   if (!hasSurplus && drained?.fate !== 'drained') return false;
   roster.close(vacancy);
-  if (hasSurplus) roster.surplus.pop();
-  else if (drained) giveVacancy(roster, drained);
+  // A surplus beside such a note can belong to the dead ids of another server.
+  if (drained?.fate === 'drained') giveVacancy(roster, drained);
+  else roster.surplus.pop();
   return true;
 }
 
