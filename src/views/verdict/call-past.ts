@@ -49,6 +49,7 @@ export class CallPast {
   readonly #current: readonly StoredCallReport[];
   readonly #periods: Partial<Record<PeriodKind, readonly FailingPeriod[]>> = {};
   #steps: readonly Step[] | undefined;
+  #removed: Map<string, InstanceHeader> | undefined;
 
   constructor(records: CallRecords, service: string, current: readonly StoredCallReport[]) {
     this.#records = records;
@@ -101,12 +102,27 @@ export class CallPast {
 
   #read(kind: PeriodKind): readonly FailingPeriod[] {
     const listed = this.#records.catalog.service(this.#service);
-    const environmentOf = ({ id }: Run) => listed?.headerOf(id)?.registration.metadata.environment;
+    const instanceOf = ({ id }: Run) => listed?.headerOf(id) ?? this.#departed().get(id);
+    const environmentOf = (run: Run) => instanceOf(run)?.registration.metadata.environment;
     const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;
     const [callers, environments] = [new Set(this.#current.map(keyOf)), new Set(this.#current.map(environmentOf))];
     return (this.#records.calls?.callReports.periodsOf(this.#service, kind) ?? []).filter(
-      (each) => callers.has(keyOf(each)) && (!listed?.headerOf(each.id) || environments.has(environmentOf(each))),
+      (each) => callers.has(keyOf(each)) && (!instanceOf(each) || environments.has(environmentOf(each))),
     );
+  }
+
+  /** Returns the instances that have recently left, by their ids. One caller can call several environments. */
+  #departed(): ReadonlyMap<string, InstanceHeader> {
+    if (this.#removed) return this.#removed;
+    this.#removed = new Map();
+    let left = maxEvents;
+    for (const event of this.#records.history.ofService(this.#service)) {
+      if (left-- === 0) break;
+      if (!isRemoval(event)) continue;
+      const { instance } = eventHeaderOf(event);
+      if (!this.#removed.has(instance.registration.id)) this.#removed.set(instance.registration.id, instance);
+    }
+    return this.#removed;
   }
 
   /** Returns whether failures that began at a time continue an earlier period, whose site did not serve in between. */
