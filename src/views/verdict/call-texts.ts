@@ -85,11 +85,19 @@ export function* describingCalls(
     const steadyMs = yield* past.findingSteadyMs(instance);
     if (steadyMs !== undefined) steady.push({ instance, since: formatTimestamp(Math.round(steadyMs)) });
   }
+  const { environment } = findings[0] ?? {};
+  const runsOnlyElsewhere = (name: string): boolean =>
+    environment !== undefined &&
+    [...(catalog.service(name)?.headers() ?? [])].every(
+      ({ registration }) => (registration.metadata.environment ?? environment) !== environment,
+    );
   const isTotal =
     serving > 0 &&
     failing.size >= serving &&
     sumOf(fails, 'failures') >= totalShare * sumOf(fails, 'calls') &&
-    catalog.dependents.of(service)?.every((name) => name === service || callers.includes(name));
+    catalog.dependents
+      .of(service)
+      ?.every((name) => name === service || callers.includes(name) || runsOnlyElsewhere(name));
   return {
     since: formatTimestamp(Math.round(sinceMs)),
     text: sentences.filter(Boolean).join(' '),

@@ -201,7 +201,8 @@ function* addingLasting(
     for (const { callReport, environment } of heard) {
       if (slice.isOver()) yield;
       const { name, caller, failures } = callReport;
-      if (failures === 0 || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
+      const hasRecovered = callReport.reportedMs > callReport.atMs;
+      if (failures === 0 || hasRecovered || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
       const period = lastPeriodOf(callReports, callReport, 'some');
       if (!period || !isLasting(period, nowMs)) continue;
       append(findings, name, { role: 'fails_some', callReport, environment });

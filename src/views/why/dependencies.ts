@@ -1,7 +1,7 @@
 /** The one search for causes in other services. It follows declared dependencies and failing calls alike. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { currentMs, type StoredCallReport } from '../../model/causes/call-reports.ts';
+import { currentMs, reportEveryMs, type StoredCallReport } from '../../model/causes/call-reports.ts';
 import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
@@ -153,10 +153,13 @@ function* findingPaths(
   const { name, metadata } = instance.registration;
   const links = trail ? yield* trail.findingLinks(name, metadata.environment) : [];
   const called = trail ? yield* trail.findingCalled(name, metadata.environment, trouble.earliestMs - shortlyMs) : [];
+  // Callers go around one bad instance, so it does not end their processes.
+  const isHarmless = (link: FailingLink): boolean =>
+    Boolean(trouble.loss && trail?.survivorsOf(link.callReports).length);
   return [...new Set([...called, ...dependenciesOf(instance)])].slice(0, maxDependencies).map((service) => ({
     service,
     through,
-    link: links.find((link) => link.called === service && isInTime(link, trouble)),
+    link: links.find((link) => link.called === service && isInTime(link, trouble) && !isHarmless(link)),
   }));
 }
 
@@ -176,7 +179,9 @@ function explains(outage: Outage, trouble: Trouble): boolean {
 /** The same for failing calls. Each caller reports at its own moment, so their first reports can arrive in any order. */
 function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): boolean {
   const slackMs = callReports.some(({ failure }) => failure === 'timeout') ? timeoutSlackMs : currentMs;
-  return sinceMs <= trouble.latestMs + slackMs && followsShortly(trouble, sinceMs);
+  // A crash has an exact time, so only the report can be late.
+  const lateMs = trouble.loss?.kind === 'crash' ? reportEveryMs : slackMs;
+  return sinceMs <= trouble.latestMs + lateMs && followsShortly(trouble, sinceMs);
 }
 
 function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolean {

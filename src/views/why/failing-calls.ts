@@ -35,12 +35,15 @@ export async function findCausesOfCalls(
   if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return undefined;
   const sinceMs = Date.parse(since);
   const callReports = withRole(findings.get(service) ?? [], 'fails').filter(({ id }) => instances.includes(id));
-  const chain = await findFailedDependencies(
-    sources,
-    troubleOfCalls(sources, callReports, sinceMs),
-    records.nowMs,
-    budget,
-  );
+  const searchFrom = (ms: number) =>
+    findFailedDependencies(sources, troubleOfCalls(sources, callReports, ms), records.nowMs, budget);
+  // One instance can have failed for long before the failures spread to its siblings, with a cause of their own.
+  const isOld = (id: string): boolean =>
+    (records.catalog.service(service)?.headerOf(id)?.registeredAtMs ?? sinceMs) < sinceMs;
+  const steady = verdict.failing_calls?.steady ?? [];
+  const spreadMs = Math.max(sinceMs, ...steady.flatMap((each) => (isOld(each.instance) ? Date.parse(each.since) : [])));
+  let chain = await searchFrom(sinceMs);
+  if (chain.length === 0 && spreadMs > sinceMs) chain = await searchFrom(spreadMs);
   // Nothing that happened after the beginning is a suspect.
   const release = own.findLast(
     ({ release, atMs = 0 }) => release && atMs <= sinceMs && sinceMs <= atMs + shortlyMs,

@@ -300,3 +300,46 @@ test.each([
   expect(await factsOf('pay', 'past_calls')).toHaveLength(facts);
   expect(status().includes('20 of 20 calls from shop to pay-1 timed out on an open connection.')).toBe(facts > 0);
 });
+
+describe('beside other failures of calls', () => {
+  test('a crash is not blamed on one unreachable instance of a called service', async () => {
+    world.start('edge/edge-1');
+    world.start('edge/edge-2');
+    world.wait(3_700);
+    const traffic: Traffic = { edge: { 'pay-1': { failure: 'connection' }, 'pay-2': {} } };
+    world.call(traffic, 30);
+    world.crash('edge/edge-2');
+    world.call(traffic, 1);
+    expect((await why('edge')).cause).toBe('crash');
+  });
+
+  test('a crash is not blamed on timeouts that began after it', async () => {
+    world.start('shop/shop-2');
+    world.wait(3_700);
+    world.crash('shop/shop-2');
+    world.wait(30);
+    world.call({ shop: { 'pay-1': { failure: 'timeout' }, 'pay-2': { failure: 'timeout' } } }, 2);
+    expect((await why('shop')).cause).toBe('crash');
+  });
+
+  test('an instance that has long failed does not hide the cause of a later outage', async () => {
+    world.start('stock/stock-1');
+    world.call({ shop: { 'pay-1': got500, 'pay-2': {} } }, 120);
+    world.call({ ...payFails, pay: { 'stock-1': got500 } }, 3);
+    expect((await why('pay')).cause).toBe('dependency');
+  });
+
+  test('an instance that has recovered is not listed as failing', async () => {
+    world.call({ shop: { 'pay-1': got500 } }, 4);
+    world.call({ shop: { 'pay-1': {}, 'pay-2': { ...got500, failures: 1 } } }, 1);
+    expect((await why('pay')).summary).not.toContain('pay-1');
+  });
+
+  test('an outage is total without a dependent that runs only in another environment', async () => {
+    world.start('tax/tax-1', { environment: 'production' });
+    world.start('tax/tax-2', { environment: 'staging' });
+    world.start('lab/lab-1', { environment: 'staging', dependencies: ['tax'] });
+    world.call({ shop: { 'tax-1': got500 } }, 3);
+    expect((await why('tax')).verdict?.failing_calls?.total).toBe(true);
+  });
+});
