@@ -110,12 +110,13 @@ export class MassRestarts {
   #takeStep(event: RegistryEvent, header: EventHeader, previous: InstanceHeader): void {
     const { instance } = header;
     const hasOwnEvents = this.#ownLeases.delete(previous.leaseId);
-    if (!isUntroubled(previous) || !this.#departuresWith(departureOf(previous))) return;
-    if (!hasOwnEvents && isRoutineStep(header) && !this.#isLate(event)) {
-      this.#omit(event, bytesOf(header));
-      return;
+    if (!hasOwnEvents && isUntroubled(previous) && this.#departuresWith(departureOf(previous))) {
+      if (isRoutineStep(header) && !this.#isLate(event)) {
+        this.#omit(event, bytesOf(header));
+        return;
+      }
+      this.#oweEventsBefore(previous);
     }
-    if (!hasOwnEvents) this.#oweEventsBefore(previous);
     if (instance !== previous && instance.presumed === 'up' && instance.checks) this.#ownLeases.add(instance.leaseId);
   }
 

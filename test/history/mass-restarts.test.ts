@@ -331,6 +331,18 @@ describe('after a mass restart', () => {
     expect(answers[1]).toEqual(answers[0]);
   });
 
+  test('an instance whose drain ends during the restart keeps its return', async () => {
+    const fleet = await Fleet.start();
+    fleet.comeBack();
+    const { revision } = fleet.state.position;
+    fleet.apply({ type: 'set-maintenance', name: 'hosted', id: 'i-3', draining: true });
+    fleet.restartCluster();
+    fleet.apply({ type: 'set-maintenance', name: 'hosted', id: 'i-3', draining: false });
+    fleet.comeBack();
+    const isOwn = (event: RegistryEvent) => isOf('i-3')(event) && event.instance.registration.name === 'hosted';
+    expect(plain((await fleet.stored(revision)).filter(isOwn))).toEqual(plain(fleet.after(revision).filter(isOwn)));
+  });
+
   test('a member copies the history from another one', async () => {
     const fleet = await Fleet.start(400);
     fleet.restartCluster();
