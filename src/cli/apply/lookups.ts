@@ -57,5 +57,9 @@ export function sharesAddress(one: Findable, other: Findable): boolean {
   const all = Object.values(other.interfaces);
   const inNetwork = all.filter((address) => endpointOf(address));
   const own = Object.values(one.interfaces).map(plain);
-  return (inNetwork.length > 0 ? inNetwork : all).some((address) => own.includes(plain(address)));
+  // Two databases can share the address of an admin page.
+  const hasMoved = Object.entries(other.interfaces).some(
+    ([type, address]) => inNetwork.includes(address) && type in one.interfaces && !own.includes(plain(address)),
+  );
+  return !hasMoved && (inNetwork.length > 0 ? inNetwork : all).some((address) => own.includes(plain(address)));
 }

@@ -3,6 +3,7 @@
  * weight of its record, and warns about each other field whose value the instance will not have.
  */
 
+import { serverOf } from '../../model/drains/servers.ts';
 import { defaultWeight, shownOf } from '../../model/maintenance.ts';
 import type { InstanceRecord, MaintenanceUpdate } from '../../model/records.ts';
 import { clientFields, operatorFields } from '../../model/stored/fields.ts';
@@ -22,8 +23,10 @@ function settingsOf({ draining = false, weight = defaultWeight }: Settings): Set
 }
 
 /** Returns the request that gives a new instance the drain and the weight of its record, if it has any. */
-export function maintenanceFor({ given, complete: { name, id } }: FileEntry): MaintenanceUpdate | undefined {
-  const settings = settingsOf(given);
+export function maintenanceFor({ given, complete }: FileEntry): MaintenanceUpdate | undefined {
+  const { name, id } = complete;
+  // The drain of a worker would reach the running workers of its server.
+  const settings = settingsOf(serverOf(complete) ? { ...given, draining: false } : given);
   if (Object.keys(settings).length === 0) return undefined;
   // The instance has not served before, so its drain takes nothing from a minimum.
   return { name, id, ...settings, ...(settings.draining && { force: true, reason: 'drained in the applied record' }) };
@@ -57,7 +60,9 @@ function ignoredResults({ body: { checks = [] } }: FileEntry): readonly string[]
 }
 
 /** A listed instance keeps its settings, because an operator may have changed them since the record was read. */
-function maintenanceWarnings({ given }: FileEntry, before: InstanceRecord | undefined): readonly string[] {
+function maintenanceWarnings({ given, complete }: FileEntry, before: InstanceRecord | undefined): readonly string[] {
+  if (!before && given.draining && serverOf(complete))
+    return ['draining has no effect, because a worker drains only with its server.'];
   if (!before)
     return given.draining ? ['The new instance is drained, like its record, until you run "drain --undo".'] : [];
   const [wanted, actual] = [settingsOf(given), settingsOf(before)];

@@ -395,3 +395,23 @@ it('continues after an entry that only the cluster rejects, and then fails', asy
   expect({ code, out }).toEqual({ code: 2, out: 'rejected a/a\ncreated b/b\n' });
   expect(err).toMatch(/^error: a\/a: ttl must satisfy.*\nerror: the registry rejected 1 of 2 entries\n$/);
 });
+
+it('drains no running worker through the record of a drained one', async () => {
+  const worker = { ...json('db'), metadata: { manifest_server: 'a' } };
+  await applyAll([worker]);
+  const [record] = await client.list();
+  const { err } = await applyAll([{ ...record, id: 'gone', draining: true }]);
+  expect(err).toContain('a worker drains only with its server');
+  expect((await client.list()).filter(({ draining }) => draining)).toEqual([]);
+});
+
+it('does not take two databases with one admin page for the same one', async () => {
+  const entry = (host: string, region: string) => ({
+    name: 'db',
+    version: '1.0.0',
+    interfaces: { TCP: `${host}:5432`, REST: 'http://127.0.0.8:80/' },
+    metadata: { region },
+  });
+  expect((await applyAll([entry('127.0.0.5', 'eu')])).code).toBe(0);
+  expect((await applyAll([entry('127.0.0.6', 'us')])).code).toBe(2);
+});
