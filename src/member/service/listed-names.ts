@@ -9,13 +9,13 @@ import type { MemberContext } from '../context/member-context.ts';
 export function listedNameOf(consulName: string, { catalog, rosters, position }: MemberContext['state']): string {
   const [native, distinct] = [nativeName(consulName), distinctName(consulName)];
   if (distinct === undefined || position.featureLevel < serversLevel) return native;
+  if (catalog.service(distinct)) return distinct;
   const listed = catalog.service(native);
   if (listed) {
     const [first] = listed.headers();
     const spellings = listed.clashingSpellings() ?? [first?.registration.consulName];
     return spellings.includes(consulName.toLowerCase()) ? native : distinct;
   }
-  if (catalog.service(distinct) || rosters.of(distinct).length > 0) return distinct;
   // A roster outlasts the last instance, so a service also keeps its name through a restart.
-  return /[a-z]/.test(native) || rosters.of(native).length > 0 ? native : distinct;
+  return rosters.of(distinct).length > 0 ? distinct : native;
 }

@@ -42,17 +42,24 @@ async function start(files = new MemoryFiles(), featureLevel = latestLevel) {
 test('names without Latin letters are different services, with their own verdicts', async () => {
   const { add, put, read, namesOf, found, url } = await start();
   expect(await found(orders)).toEqual([]);
-  await Promise.all([add(orders, 'o', 'critical'), add(payments, 'p')]);
+  await add(orders, 'o', 'critical');
+  await add(payments, 'p');
   await put('agent/hosted', { node, service: { Name: payments, ID: 'hosted', Port: 9 }, checks: [] });
   const [ofOrders, ofPayments] = [await namesOf(orders), await namesOf(payments)];
-  expect([ofOrders, ofPayments]).toEqual([[hashed], [hashed]]);
-  expect(ofOrders).not.toEqual(ofPayments);
+  expect([ofOrders, ofPayments]).toEqual([['----'], [hashed]]);
   expect([await found(orders), (await found(payments)).sort()]).toEqual([['o'], ['hosted', 'p']]);
   await put('agent/check/fail/service:p');
   await put('agent/check/pass/service:o');
   expect(await read(`services/${ofOrders}/instances`)).toMatchObject([{ status: 'up' }]);
   expect((await read('overview')).problems.map(({ service }: { service: string }) => service)).toEqual(ofPayments);
   expect(await nameChecks(new ConsulApi([url], {}, ''))).toEqual([]);
+});
+
+test('a dependency on the only service without Latin letters is found', async () => {
+  const { add, put, read } = await start();
+  await add(orders, 'o');
+  await put('agent/service/register', { Name: 'front', Port: 9, Meta: { dependencies: orders } });
+  expect((await read('overview')).problems).toEqual([]);
 });
 
 test('a name with Latin letters gets a hash only if another service has its native name', async () => {
