@@ -38,7 +38,8 @@ export function rewriteLocation(response: Response, named: URL, requested: strin
   const forService = parseLocation(response, named.href)?.href;
   if (forService === location.href || forService === url?.href) return;
   const headers = new Headers(response.headers);
-  headers.set('location', location.href);
+  // The program may hand the URL of a created resource to another client, which knows only the name.
+  headers.set('location', (status === 201 && url ? url : location).href);
   override(response, 'headers', headers);
 }
 

@@ -55,14 +55,14 @@ test('a call follows at most 20 redirects', async () => {
   expect(seen).toHaveLength(21);
 });
 
-test('a returned Location leads to the instance that has sent it', async () => {
+test('a returned redirect leads to its instance, and the Location of a created resource to the service', async () => {
   const { call, origin } = await belowBasePath();
   const locations = [
     await call(via('/base/7?x#y', 201), post),
     await call(via(`${origin}/base`, 307), post),
     await call(via('/basement'), { redirect: 'manual' }),
   ].map((response) => response.clone().headers.get('location'));
-  expect(locations).toEqual([`${origin}/base/7?x#y`, `${origin}/base`, `${origin}/basement`]);
+  expect(locations).toEqual(['http://billing/7?x#y', `${origin}/base`, `${origin}/basement`]);
 });
 
 test('a relative Location stays as it is if it means the same for the service, so that a gateway can pass it on', async () => {

@@ -153,6 +153,9 @@ class CalledServices:
         self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
     ) -> Call:
         address = redirected_address(method, service.balancer.name, path, query)
+        meant = service.balancer.listed_at(address) if address else None
+        if meant and meant.breaker.is_tripped:
+            address = None
         if link:
             address, path, query = link.target.address, link.path, link.query
         has_key, session = bool(headers.get("idempotency-key")), headers.get("mcp-session-id")
