@@ -34,7 +34,7 @@ export const massRestartMutations: readonly Mutation[] = [
     problem: null,
     title: 'An instance that does not return from a mass restart loses its own events',
     file: 'src/history/mass-restarts.ts',
-    search: '    if (!hasOwnEvents) this.#oweEventsBefore(previous);\n',
+    search: '    this.#oweEventsBefore(previous);\n',
     replacement: '',
     caughtBy: [ofHistory('keeps its own events')],
   },
