@@ -45,7 +45,8 @@ function begin(limits: Partial<HistoryLimits> = {}, archive?: EventArchive): voi
 beforeEach(() => begin());
 
 /** An archive whose reads the test decides. */
-const readingWith = (around: EventArchive['around']) => ({ around, add: () => {} }) as unknown as EventArchive;
+const readingWith = (around: EventArchive['around']) =>
+  ({ around, forWatch: around, add: () => {} }) as unknown as EventArchive;
 
 function apply(command: Command, wallMs = 0): void {
   const bytes = encodeCommand('', command, { wallMs, leaseMs: 0 });
