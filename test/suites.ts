@@ -5,13 +5,14 @@ import { readdirSync } from 'node:fs';
 export const pathOf = (name: string): string => `test/${name}.test.ts`;
 
 /**
- * These files replace modules of Node.js, so each needs its own copy of the modules. All other files of a worker share
+ * These files replace modules of Node.js or measure the heap, so each needs its own worker. All other files of a worker share
  * their modules, which halves the time.
  */
 export const isolated: readonly string[] = [
   'api/admission/stuck-clients',
   'client/grpc/grpc-lookup',
   'config/owner-races',
+  'history/call-report-store',
   'member/backup/hanging-backup-disk',
   'probes/probe-process',
   'storage/disk-files',
