@@ -9,6 +9,7 @@ export const pathOf = (name: string): string => `test/${name}.test.ts`;
  * their modules, which halves the time.
  */
 export const isolated: readonly string[] = [
+  'api/accepted-requests',
   'api/admission/stuck-clients',
   'client/grpc/grpc-lookup',
   'config/owner-races',
@@ -21,7 +22,6 @@ export const isolated: readonly string[] = [
 
 /** These files try many combinations, random inputs or attacks. `npm test` and `npm run check` leave them out. */
 export const searches: readonly string[] = [
-  'api/accepted-requests',
   'api/admission/full-heap',
   'api/grpc/protocol/http2-attacks',
   'api/http/fast-path',
