@@ -18,7 +18,7 @@ from chora_manifest_client.serve import definition, moving, port_block
 from chora_manifest_client.serve.definition import Definition
 from chora_manifest_client.serve.own_host import has_address
 
-OLD, NEW = "192.0.2.2", "192.0.2.3"
+OLD, NEW = "198.51.100.2", "198.51.100.3"
 
 
 def wait_until(condition: Callable[[], object]) -> None:

@@ -8,7 +8,7 @@ import { followAddress } from '../../../src/client/serve/moving.ts';
 import type { RegistrationBody } from '../../../src/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 
-const [old, next] = ['192.0.2.2', '192.0.2.3'];
+const [old, next] = ['198.51.100.2', '198.51.100.3'];
 let registry: TestRegistry;
 let client: ManifestClient;
 
