@@ -17,7 +17,8 @@ function problemWith(verdict: Partial<Verdict>, dependents_total = 0): Problem {
 
 function hosted(name: string, node: string, fields: object = {}, metadata: object = {}): InstanceRecord {
   const id = `${name}-0123456789a${node.at(-1)}`;
-  return { name, id, status: 'up', metadata: { [nodeKey]: node, ...metadata }, ...fields } as unknown as InstanceRecord;
+  const located = { interfaces: { REST: `http://${node}:8080` }, metadata: { [nodeKey]: node, ...metadata } };
+  return { name, id, status: 'up', ...located, ...fields } as unknown as InstanceRecord;
 }
 
 it('does not count an instance that is up but drained', () => {
