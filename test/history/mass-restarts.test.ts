@@ -226,6 +226,22 @@ describe('after a mass restart', () => {
     },
   );
 
+  test('a member that has started again during the return frees the omitted changes too', async () => {
+    const timers = new Map<number, () => void>();
+    const after = (ms: number, action: () => void) => {
+      timers.set(ms, action);
+      return () => void timers.delete(ms);
+    };
+    const fleet = await Fleet.start(10, { limits: { clock: { wallMs: Date.now, after } } });
+    fleet.restartCluster();
+    await fleet.startMember();
+    const before = fleet.state.position.revision;
+    fleet.comeBack();
+    expect(await fleet.watch(before)).toEqual(plain(fleet.after(before)));
+    timers.get(600_000)?.();
+    expect(await fleet.watch(before)).toBeNull();
+  });
+
   const troubles: Readonly<Record<string, (fleet: Fleet) => void>> = {
     'stays silent': (fleet) => {
       for (const name of ['web', 'hosted']) fleet.expire(fleet.leaseOf(name, 'i-3'), 'unhealthy');
