@@ -19,7 +19,7 @@ export function distinctName(name: string): string | undefined {
     : undefined;
 }
 
-/** Returns the names under which a service of Consul can be listed. `listedNameOf` chooses among them. */
+/** Returns the names under which a service of Consul can be listed. `ListedNames` chooses among them. */
 export function nativeNamesOf(name: string): readonly string[] {
   const distinct = distinctName(name);
   return distinct === undefined ? [nativeName(name)] : [nativeName(name), distinct];

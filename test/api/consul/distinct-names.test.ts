@@ -55,6 +55,13 @@ test('names without Latin letters are different services, with their own verdict
   expect(await nameChecks(new ConsulApi([url], {}, ''))).toEqual([]);
 });
 
+test('services that register at the same time get different names, and their instances get the same', async () => {
+  const { add, namesOf } = await start();
+  await Promise.all([add(orders, 'o1'), add(payments, 'p1'), add(orders, 'o2'), add(payments, 'p2')]);
+  const names = [await namesOf(orders), await namesOf(payments)];
+  expect(names.sort((one, other) => one.join().length - other.join().length)).toEqual([['----'], [hashed]]);
+});
+
 test('a dependency on the only service without Latin letters is found', async () => {
   const { add, put, read } = await start();
   await add(orders, 'o');
