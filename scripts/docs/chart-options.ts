@@ -9,7 +9,7 @@ import {
   variableOf,
   variablesOfOthers,
 } from '../../src/config/option-table.ts';
-import { environmentProblem, spellings } from '../../src/model/environment-names.ts';
+import { environmentProblem, furtherForms, spellings } from '../../src/model/environment-names.ts';
 
 export const chartOptionsFile: string = fileURLToPath(
   new URL('../../deploy/chora-manifest/member-options.yaml', import.meta.url),
@@ -35,7 +35,7 @@ function ruleOf({ schema }: OptionSpec): Rule {
   const message = schema.safeParse('?').error?.issues[0]?.message ?? '';
   if (message === 'must be true or false') return { pattern: '^(?i:true|false|yes|no|1|0)$', message };
   if (schema === optionalEnvironment) {
-    return { pattern: `^(?i:${spellings.join('|')})$`, message: environmentProblem(undefined) };
+    return { pattern: `^(?i:${spellings.join('|')}|${furtherForms})$`, message: environmentProblem(undefined) };
   }
   const [, choices] = /^must be one of (.+)$/.exec(message) ?? [];
   if (choices)

@@ -86,7 +86,7 @@ export const discoveryOptions = [
     fallback: '',
     placeholder: 'NAME',
     description:
-      "environment that a name without one means in DNS, xDS and Consul's API: development, staging or production. Such a name still finds the instances that have no environment. Default: all environments",
+      "environment that a name without one means in DNS, xDS and Consul's API, such as production or staging-qa. Such a name still finds the instances that have no environment. Default: all environments",
   },
   {
     name: 'consul-ids',

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { isNetwork } from '../base/networks.ts';
-import { environmentProblem, environments, longName } from '../model/environment-names.ts';
+import { environmentProblem, parseEnvironment } from '../model/environment-names.ts';
 import { durationSecondsOf } from './duration.ts';
 
 /** The valid values of a numeric option. Like every option, it arrives as text from a flag, a variable or a file. */
@@ -76,10 +76,10 @@ export const oneOf = <const T extends readonly [string, ...string[]]>(choices: T
 export const optionalOneOf = <const T extends readonly [string, ...string[]]>(choices: T) =>
   z.enum([...choices, ''], { error: `must be one of ${choices.join(', ')}` });
 
-export const optionalEnvironment = z.preprocess(
-  (text: string) => longName(text),
-  z.enum([...environments, ''], { error: ({ input }) => environmentProblem(input) }),
-);
+export const optionalEnvironment = z
+  .string()
+  .refine((text) => text === '' || parseEnvironment(text), { error: ({ input }) => environmentProblem(input) })
+  .transform((text) => parseEnvironment(text) ?? '');
 
 export const trueOrFalse = z.stringbool({
   truthy: ['true', '1', 'yes'],

@@ -17,7 +17,13 @@ export type Presumption = (typeof presumptions)[number];
 /** A query may ask for `down`, but finds nothing, because an instance that is down is no longer listed. */
 export type QueryableStatus = Status | 'down';
 
-export type Environment = 'development' | 'staging' | 'production';
+export type StandardEnvironment = 'development' | 'staging' | 'production';
+
+/** An environment on which a preview can be based. */
+type BaseEnvironment = 'development' | 'staging' | `${'development' | 'staging'}-${string}`;
+
+/** A standard environment, a separate one such as `staging-qa`, or a preview such as `pr-12-on-staging`. */
+export type Environment = 'production' | BaseEnvironment | `${string}-on-${BaseEnvironment}`;
 
 /** An instance without an environment may serve production, so verdicts, minimums and elections count it as production. */
 export const assumedEnvironment = 'production' satisfies Environment;

@@ -134,6 +134,11 @@ export interface InstanceFilter {
   readonly status?: QueryableStatus | 'serving' | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly environment?: string | undefined;
+  /**
+   * Adds the instances of this further environment and of its base, or with `*` those of all environments. A lookup omits
+   * the further environments that it does not name.
+   */
+  readonly include_environment?: string | undefined;
   readonly dependency?: string | undefined;
   readonly interface?: string | undefined;
   /** A version or a range of versions, such as `^1.2`. */

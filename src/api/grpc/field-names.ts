@@ -9,6 +9,7 @@ const fieldOfParameter: Readonly<
   status: 'filter.status',
   tag: 'filter.tags',
   environment: 'filter.environment',
+  include_environment: 'filter.include_environment',
   dependency: 'filter.dependency',
   interface: 'filter.interface_type',
   instance_id: 'filter.instance_id',

@@ -1,7 +1,7 @@
 /** This file validates the requests about locks. Members and clients use it, and the API reference shows its schemas. */
 
 import { z } from 'zod';
-import { environments } from '../environment-names.ts';
+import { parseEnvironment } from '../environment-names.ts';
 import { maxLimit } from '../queries/query-parameters.ts';
 import { maxWaitMs, querySchemas } from '../queries/query-schemas.ts';
 import { flag, wholeFrom } from '../validation/common-schemas.ts';
@@ -80,7 +80,8 @@ export const waitSeconds = z
 const cursorProblem = 'must be the cursor of a response, unchanged';
 export const locksCursor = z
   .string(cursorProblem)
-  .regex(new RegExp(`^([a-z0-9-]{1,64}\\.(${environments.join('|')})?)?$`), cursorProblem);
+  .regex(/^([a-z0-9-]{1,64}\.[a-z0-9-]{0,63})?$/, cursorProblem)
+  .refine((cursor) => cursor === '' || cursorAfterLock(lockOfCursor(cursor)) === cursor, cursorProblem);
 
 const claimKey = z.strictObject({ name: serviceName, claim_id: claimId }, notAnObject);
 const claimRequest = claimKey.extend(claimBody.shape);
@@ -129,5 +130,5 @@ export function cursorAfterLock({ name, environment }: LockKey): string {
 /** Returns the lock that a validated cursor names. */
 export function lockOfCursor(cursor: string): LockKey {
   const [name = '', text] = cursor.split('.');
-  return { name, environment: environments.find((each) => each === text) };
+  return { name, environment: parseEnvironment(text) };
 }

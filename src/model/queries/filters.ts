@@ -46,7 +46,7 @@ type MetadataCondition = 'environment' | 'dependency' | 'metadata' | 'tags';
 type SharedCondition = 'services' | 'source' | 'datacenter' | 'name' | 'interface' | 'version' | MetadataCondition;
 
 // Lookups and watches both use `matchesOwn` and `matchesShared`. A new filter fails to compile until one of them takes it.
-null as unknown as keyof InstanceFilter satisfies OwnCondition | SharedCondition;
+null as unknown as keyof InstanceFilter satisfies OwnCondition | SharedCondition | 'include_environment';
 
 /** Tests the conditions in which instances with the same profile can differ. */
 export function matchesOwn(

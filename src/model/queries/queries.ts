@@ -54,6 +54,7 @@ export function parseInstanceFilter(raw: Raw, alsoAllowed: readonly string[] = [
     status: single(raw, 'status'),
     tags: repeated(raw, 'tag', maxTags),
     environment: single(raw, 'environment'),
+    include_environment: single(raw, 'include_environment'),
     dependency: single(raw, 'dependency'),
     interface: single(raw, 'interface'),
     instance_id: single(raw, 'instance_id'),

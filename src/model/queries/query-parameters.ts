@@ -36,7 +36,13 @@ export const filterParameters = {
   environment: {
     field: 'environment',
     option: { flag: 'environment', value: 'NAME' },
-    description: 'only instances with this environment: development, staging or production',
+    description: 'only instances with this environment, such as production or staging-qa',
+  },
+  include_environment: {
+    field: 'include_environment',
+    option: { flag: 'include-environment', value: 'NAME' },
+    description:
+      'also the instances of this further environment, such as pr-12-on-staging, and of its base; * includes all environments',
   },
   dependency: {
     field: 'dependency',

@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { z } from 'zod';
+import { allEnvironments, environmentProblem, isEnvironment, longName } from '../environment-names.ts';
 import { wholeFrom } from '../validation/common-schemas.ts';
 import { environmentName, instanceId, serviceName } from '../validation/registration-schemas.ts';
 import { parseCursor } from './cursor.ts';
@@ -57,6 +58,12 @@ export const querySchemas = {
   }),
   tag: z.array(text.regex(/^[a-z0-9-]+$/, 'can contain only lowercase letters, digits and hyphens')).max(maxTags),
   environment: environmentName,
+  include_environment: z.preprocess(
+    longName,
+    z.string().refine((name) => name === allEnvironments || isEnvironment(name), {
+      error: ({ input }) => environmentProblem(input),
+    }),
+  ),
   dependency: serviceName,
   interface: text.min(1, 'must name an interface type such as REST'),
   instance_id: instanceId,

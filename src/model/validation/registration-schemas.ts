@@ -4,10 +4,17 @@ import { isShortReason, maxReasonCharacters } from '../causes/reasons.ts';
 import { checkBodies } from '../checks/check-schemas.ts';
 import { maxMinUp } from '../drains/guard.ts';
 import { maxRunSeconds, runSteps } from '../drains/runs.ts';
-import { environmentProblem, environments, longName } from '../environment-names.ts';
+import {
+  environmentProblem,
+  furtherForms,
+  isEnvironment,
+  isEnvironmentPattern,
+  longName,
+  standardEnvironments,
+} from '../environment-names.ts';
 import type { ErrorCode } from '../errors.ts';
 import { maxWeight } from '../maintenance.ts';
-import type { InstanceUpdate, RegistrationBody } from '../records.ts';
+import type { Environment, InstanceUpdate, RegistrationBody } from '../records.ts';
 import { fixedFields, readOnlyRecordFields } from '../stored/fields.ts';
 import { flag, objectError } from './common-schemas.ts';
 import { checkInterface } from './interfaces.ts';
@@ -22,10 +29,21 @@ export const maxIdCharacters = 128;
 const tagPattern = /^[a-z0-9-]+$/;
 export const maxDescriptionCharacters = 500;
 
+const environmentError = { error: ({ input }: { readonly input?: unknown }) => environmentProblem(input) };
+
+/** Accepts only the long name of an environment, as responses have it. */
+export const longEnvironmentName = z
+  .string(environmentError)
+  .refine(isEnvironment, environmentError)
+  .meta({ pattern: `^(${standardEnvironments.join('|')}|${furtherForms})$` }) as z.ZodType as z.ZodType<Environment>;
+
 /** Accepts each spelling of an environment, and returns its long name. */
-export const environmentName = z.preprocess(
+export const environmentName = z.preprocess(longName, longEnvironmentName);
+
+/** Works like `environmentName`, and also accepts one `*` in the name of a further environment. */
+export const environmentPattern = z.preprocess(
   longName,
-  z.enum(environments, { error: ({ input }) => environmentProblem(input) }),
+  z.string(environmentError).refine(isEnvironmentPattern, environmentError),
 );
 
 export const serviceName = z
@@ -94,7 +112,9 @@ export const metadata = z
         .array(tag, { error: 'must be an array of tags such as ["core"]' })
         .optional()
         .describe('Labels by which lookups can filter. An instance can have at most 256.'),
-      environment: environmentName.optional().describe('Where the instance runs. For other names, use a tag.'),
+      environment: environmentName
+        .optional()
+        .describe('Where the instance runs, such as production, staging-qa or pr-12-on-staging.'),
       region: z.string({ error: 'must be a string' }).optional(),
       owner: z.string({ error: 'must be a string' }).optional(),
       mcp_headers: z

@@ -1,8 +1,7 @@
 import { z } from 'zod';
 import { type ClusterEvent, clusterEventTypes } from '../../../model/causes/cluster-events.ts';
 import { causes, type Explanation, type Fact } from '../../../model/causes/explanation.ts';
-import { environments } from '../../../model/environment-names.ts';
-import { serviceName } from '../../../model/validation/registration-schemas.ts';
+import { longEnvironmentName, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 import { leaders } from './leadership-schema.ts';
 import { serviceFacts, verdict } from './verdict-schema.ts';
@@ -27,7 +26,7 @@ export const causeSchemas = {
     revision: count.describe('Revision of the registry at the event. The changes that it caused have higher ones.'),
     member: z.string().optional().describe('The member that the event is about, such as the new leader.'),
     service: serviceName.optional().describe('The service of an event of the type expected.'),
-    environment: z.enum(environments).optional().describe('The environment of that service.'),
+    environment: longEnvironmentName.optional().describe('The environment of that service.'),
     count: count.optional().describe('How many of its instances should serve.'),
     actor: z.string().optional().describe('Who stated that count.'),
     text: z.string().describe('One sentence that describes the event for people.'),

@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import { environments } from '../../../model/environment-names.ts';
 import { claimBody, revocationBody } from '../../../model/locks/lock-requests.ts';
 import type { ClaimRecord, LockHolder, LockRecord, LocksPage } from '../../../model/locks/locks.ts';
+import { longEnvironmentName } from '../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const ofLock = {
   name: z.string().describe('Name of the lock.'),
-  environment: z.enum(environments).optional().describe('Environment of the lock, if it has one.'),
+  environment: longEnvironmentName.optional().describe('Environment of the lock, if it has one.'),
 };
 
 const ttl = count.describe('How many seconds the claim lasts without a renewal.');

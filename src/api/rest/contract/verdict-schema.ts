@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { observations, type ServiceFact, serviceFactKinds } from '../../../model/causes/service-facts.ts';
-import { environments } from '../../../model/environment-names.ts';
-import { instanceId } from '../../../model/validation/registration-schemas.ts';
+import { instanceId, longEnvironmentName } from '../../../model/validation/registration-schemas.ts';
 import {
   type DrainedInstance,
   type FailingCalls,
@@ -39,7 +38,7 @@ export const drainedInstance = fieldsOf<DrainedInstance>()({
   service: z.string().describe('Name of the service.'),
   id: instanceId,
   label: z.string().describe('Name of the instance for people, such as web on h1.'),
-  environment: z.enum(environments).optional(),
+  environment: longEnvironmentName.optional(),
   since: timestamp.optional().describe('When the drain began, if the registry has recorded that.'),
   reason: z.string().optional().describe('Why the instance is drained.'),
   restart: z.boolean().describe('Whether a safe restart holds the drain.'),
@@ -85,7 +84,7 @@ const inOneEnvironment = {
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
     .describe('docs/why.md explains the states. A later release can add states.'),
   needs_attention: z.boolean(),
-  environment: z.enum(environments).optional().describe('Absent if the instances name no environment.'),
+  environment: longEnvironmentName.optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
   failed: count.describe('Local instances that are unhealthy, or that were lost and whose places are still vacant.'),
   min_up: count.optional().describe('The minimum of serving instances, if the service declares one in its metadata.'),
@@ -134,7 +133,7 @@ export const serviceFacts = z
       kind: z.enum(serviceFactKinds).describe('docs/why.md explains the kinds. A later release can add kinds.'),
       subject: z.string().describe('The instance, the node or the service that the fact is about.'),
       at: timestamp.optional().describe('When the fact began or last happened. Absent if that was not recorded.'),
-      environment: z.enum(environments).optional().describe('The environment of the verdict to which it belongs.'),
+      environment: longEnvironmentName.optional().describe('The environment of the verdict to which it belongs.'),
       text: z
         .string()
         .describe('The fact in sentences. It can contain text from clients, such as the output of a check.'),

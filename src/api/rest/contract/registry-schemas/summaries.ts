@@ -1,7 +1,6 @@
 /** The schemas of the reads that summarise the whole registry: the catalog, the search and the overview. */
 
 import { z } from 'zod';
-import { environments } from '../../../../model/environment-names.ts';
 import { type NodeProblem, nodeProblemKinds } from '../../../../model/nodes/node-problems.ts';
 import type {
   DrainedNode,
@@ -13,7 +12,7 @@ import type {
   Silence,
 } from '../../../../model/overview.ts';
 import type { ServiceSummary } from '../../../../model/service.ts';
-import { instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
+import { instanceId, longEnvironmentName, serviceName } from '../../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
 import { drainedInstance, serviceFacts, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';
@@ -56,7 +55,7 @@ export const searchHits = z.array(
 
 const serviceNote = fieldsOf<MinimumNote>()({
   service: z.string().describe('Name of the service.'),
-  environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
+  environment: longEnvironmentName.optional().describe('Absent if the service names no environment.'),
   text: z.string().describe('Sentences for people. They can change between releases.'),
 });
 
@@ -74,7 +73,7 @@ const problem = fieldsOf<Problem>()({
   instances_expired: count.describe('Instances that crashed or expired in the last hour, and were not replaced.'),
   environments: z
     .array(
-      z.object({ environment: z.enum(environments), instances: count, instances_up: count, instances_expired: count }),
+      z.object({ environment: longEnvironmentName, instances: count, instances_up: count, instances_expired: count }),
     )
     .describe(
       'The same numbers for each environment, production first. Instances without an environment are in none of them.',
