@@ -31,6 +31,15 @@ import type { AuditRule } from './access/audit-trail.ts';
 import { reportCalls } from './access/call-reports.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
+import {
+  checkListing,
+  checkLookup,
+  checkLookups,
+  checkQuery,
+  forLimitedReaders,
+  healthWithoutFindings,
+  statusWithoutFindings,
+} from './access/limited-readers.ts';
 import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import { changeSource, requireSources, withinRights } from './access/source-calls.ts';
@@ -57,6 +66,8 @@ interface Work<In, Out> {
   readonly lane: CallLane;
   /** What the `name` in the input of a write names, for the wording of a refusal. The default is a service. */
   readonly subject?: Subject;
+  /** A read without this mark is closed to limited readers. The function of the same name sets it. */
+  readonly forLimitedReaders?: true;
   /** Estimates the memory that a write needs in addition to its input. */
   workBytes?(input: In): number;
   /**
@@ -146,8 +157,9 @@ interface CheckUpdate {
 }
 
 /** The operation `watch`, with the wider types for a query that can ask for groups, and for the events of the registry itself. */
-export const watchAnyEvents = watch(({ registry }, query: GroupedWatchQuery, options) =>
-  registry.watch(query, options)[Symbol.asyncIterator](),
+export const watchAnyEvents = forLimitedReaders(
+  watch(({ registry }, query: GroupedWatchQuery, options) => registry.watch(query, options)[Symbol.asyncIterator]()),
+  { check: checkQuery },
 );
 
 /**
@@ -183,7 +195,7 @@ export const operations = {
     ...ofLock((services, input, options) => requireLocks(services).revoke(input, options)),
     audit: changes(lockRevocation, lockNamedIn),
   } as Operation<unknown, LockRecord>,
-  awaitClaim: watch(awaitClaim),
+  awaitClaim: forLimitedReaders(watch(awaitClaim)),
   locks: read((services, query: LocksQuery, options) => requireLocks(services).list(query, options)),
 
   openSource: ofSource((services, input, options) => requireSources(services).open(input, options)),
@@ -218,50 +230,77 @@ export const operations = {
     onlyRenews: ({ result }: CheckUpdate) => result.status === 'passing',
   } as Operation<CheckUpdate & { readonly agent: string }, void>,
 
-  readKeys: read(readKeys),
+  readKeys: forLimitedReaders(read(readKeys)),
   /** A transaction without a write needs only the right to read its keys. */
-  readKeysAtomically: read(transact),
+  readKeysAtomically: forLimitedReaders(read(transact)),
   writeKeys: { ...inLane('write-keys', 'request')(transact), workBytes: memoryOfSteps },
   createSession: inLane('write-keys', 'request')(createSession),
   renewSession: { ...inLane('write-keys', 'heartbeat')(renewSession), onlyRenews: () => true },
   destroySession: inLane('write-keys', 'request')(destroySession),
-  readSessions: read(readSessions),
+  readSessions: forLimitedReaders(read(readSessions)),
 
-  listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
-    requireCompat(services).listing(scope, view, options),
+  listing: forLimitedReaders(
+    read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
+      requireCompat(services).listing(scope, view, options),
+    ),
+    { check: checkListing },
   ),
-  instances: read(({ registry }, { name, filter }: { name: string; filter: InstanceFilter }, options) =>
-    registry.getInstances(name, filter, options),
+  instances: forLimitedReaders(
+    read(({ registry }, { name, filter }: { name: string; filter: InstanceFilter }, options) =>
+      registry.getInstances(name, filter, options),
+    ),
+    { check: checkLookup },
   ),
-  instancesOfEach: read(({ registry }, lookups: readonly ServiceLookup[], options) =>
-    lookUpEach(registry, lookups, options),
+  instancesOfEach: forLimitedReaders(
+    read(({ registry }, lookups: readonly ServiceLookup[], options) => lookUpEach(registry, lookups, options)),
+    { check: checkLookups },
   ),
-  list: read(({ registry }, query: ListQuery, options) => registry.list(query, options)),
+  list: forLimitedReaders(
+    read(({ registry }, query: ListQuery, options) => registry.list(query, options)),
+    { check: checkQuery },
+  ),
   catalog: read(({ registry }, query: CatalogQuery, options) => registry.catalog(query, options)),
-  history: read(({ registry }, query: HistoryQuery, options) => registry.history(query, options)),
+  history: forLimitedReaders(
+    read(({ registry }, query: HistoryQuery, options) => registry.history(query, options)),
+    { check: checkQuery },
+  ),
   why: read(({ registry }, query: WhyQuery, options) => registry.why(query, options)),
   search: read(({ registry }, query: SearchQuery, options) => registry.search(query, options)),
-  capabilities: read(({ registry }, query: CapabilityQuery, options) => registry.capabilities(query, options)),
+  capabilities: forLimitedReaders(
+    read(({ registry }, query: CapabilityQuery, options) => registry.capabilities(query, options)),
+  ),
   /** The MCP SDK writes the response itself. This operation only reserves memory for the message until then. */
-  mcpMessage: read((services, message: object, options) => {
-    options.keep?.(bytesPerMcpServer + memoryOfBody(message));
-    return checkAtMember(services, options);
-  }),
+  mcpMessage: forLimitedReaders(
+    read((services, message: object, options) => {
+      options.keep?.(bytesPerMcpServer + memoryOfBody(message));
+      return checkAtMember(services, options);
+    }),
+  ),
   dependencies: read(({ registry }, _, options) => registry.dependencies(options)),
   overview: read(({ registry }, _, options) => registry.overview(options)),
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
   stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
   watch: watchAnyEvents as Operation<InstanceWatchQuery, AsyncIterator<WatchEvent>>,
-  follow: watch((services, follower: Subscriber, options) => requireCompat(services).follow(follower, options)),
+  follow: forLimitedReaders(
+    watch((services, follower: Subscriber, options) => requireCompat(services).follow(follower, options)),
+  ),
 
-  status: monitoring(({ cluster }, _, options) => cluster.status(options)),
-  health: monitoring(({ cluster }, _, options) => cluster.health(options)),
+  status: forLimitedReaders(
+    monitoring(({ cluster }, _, options) => cluster.status(options)),
+    { reduce: statusWithoutFindings },
+  ),
+  health: forLimitedReaders(
+    monitoring(({ cluster }, _, options) => cluster.health(options)),
+    { reduce: healthWithoutFindings },
+  ),
   figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
-  whoAmI: monitoring((services, _input, options, { identity }): Eventually<IdentityRecord> => {
-    if (services.whoAmI) return services.whoAmI(options);
-    if (!services.tokens) throw onlyMembers();
-    return toIdentityRecord(identity);
-  }),
+  whoAmI: forLimitedReaders(
+    monitoring((services, _input, options, { identity }): Eventually<IdentityRecord> => {
+      if (services.whoAmI) return services.whoAmI(options);
+      if (!services.tokens) throw onlyMembers();
+      return toIdentityRecord(identity);
+    }),
+  ),
   metrics: monitoring(async (services, _, options) => {
     await checkAtMember(services, options);
     const { metrics } = services;

@@ -1,10 +1,12 @@
 /** This file has the types for access tokens and their rights (docs/access.md). */
 
+import type { ReadGrant } from './access/read-limits.ts';
+
 /** The possible rights of a caller without a token. */
 export const anonymousRights = ['none', 'read', 'write'] as const;
 export type AnonymousRight = (typeof anonymousRights)[number];
 
-/** The rights that a token has in addition to reading, which every token may do. */
+/** The rights of a token. Every token may read all services, unless it has `read_services`. */
 export interface Rights {
   /** The names of the services that the token may change. Each name can have one `*`, which stands for any text. */
   readonly write: readonly string[];
@@ -12,6 +14,11 @@ export interface Rights {
   readonly admin: boolean;
   /** If present, the token may change only instances of these environments. The list is never empty. */
   readonly environments?: readonly string[] | undefined;
+  /**
+   * If present, the token is a limited reader: it sees only the services that match these patterns or `write`, and only
+   * in its `environments`. The list is never empty.
+   */
+  readonly read_services?: readonly string[] | undefined;
   /** If true, the token may download backups. */
   readonly backup?: boolean | undefined;
   /** The token may read the keys that start with one of these prefixes. The empty prefix covers all keys. */
@@ -66,6 +73,8 @@ export interface IdentityRecord extends Rights {
   readonly kind: (typeof identityKinds)[number];
   /** The rights of a JWT that matches several rules. If present, they replace `write` and `environments`. */
   readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[] | undefined;
+  /** What a limited JWT may read, rule by rule. If present, it replaces `read_services`. */
+  readonly read_grants?: readonly ReadGrant[] | undefined;
   /** The name of the token, or the subject of a workload's JWT. */
   readonly name: string;
   readonly expires_at: string | null;
@@ -129,11 +138,13 @@ export function isTokenOfNode({ node }: Rights, name: string): boolean {
 }
 
 /** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */
-export function rightsOf({ write, admin, environments, backup, read_keys, write_keys, sources, node }: Rights): Rights {
+export function rightsOf(rights: Rights): Rights {
+  const { write, admin, environments, read_services, backup, read_keys, write_keys, sources, node } = rights;
   return {
     write,
     admin,
     ...(environments && { environments }),
+    ...(read_services && { read_services }),
     ...(backup && { backup }),
     ...(read_keys?.length ? { read_keys } : {}),
     ...(write_keys?.length ? { write_keys } : {}),
@@ -144,12 +155,28 @@ export function rightsOf({ write, admin, environments, backup, read_keys, write_
 
 /** Formats rights for display, for example as `write billing-*, orders in staging; backup; read keys "app/"`. */
 export function rightsText(rights: Rights): string {
-  const { write, admin, environments, backup, read_keys, write_keys, sources, node } = rights;
+  const { write, admin, environments, read_services, backup, read_keys, write_keys, sources, node } = rights;
   if (admin) return 'admin';
-  const writes = write.length > 0 && `write ${write.join(', ')}${environments ? ` in ${environments.join(', ')}` : ''}`;
+  const place = environments ? ` in ${environments.join(', ')}` : '';
+  const writes = write.length > 0 && `write ${write.join(', ')}${place}`;
+  const reads = read_services && `read services ${read_services.join(', ')}${place}`;
   const keys = [keysText('read', read_keys), keysText('write', write_keys)];
   const holds = sources?.length && `hold sources ${sources.join(', ')}`;
-  return [node && `node ${node}`, writes, backup && 'backup', ...keys, holds].filter(Boolean).join('; ') || 'read';
+  return (
+    [node && `node ${node}`, writes, reads, backup && 'backup', ...keys, holds].filter(Boolean).join('; ') || 'read'
+  );
+}
+
+/** Formats the rights of a caller. A JWT has the patterns of each rule only in the environments of that rule. */
+export function identityText(identity: Rights & Pick<IdentityRecord, 'grants' | 'read_grants'>): string {
+  const { admin, grants, read_grants } = identity;
+  if (admin || !(grants ?? read_grants)) return rightsText(identity);
+  const texts = [
+    ...(grants ?? [identity]).map(({ write, environments }) => ({ write, environments })),
+    ...(read_grants ?? []).map(({ services, environments }) => ({ read_services: services, environments })),
+    { ...identity, write: [], ...(read_grants && { read_services: undefined }) },
+  ].map((part) => rightsText({ write: [], ...part, admin }));
+  return texts.filter((text) => text !== 'read').join('; ') || 'read';
 }
 
 /** The prefixes are quoted, because they can contain spaces and commas. */

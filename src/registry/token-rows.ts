@@ -15,6 +15,7 @@ interface WireToken extends Pick<Rights, 'write' | 'admin' | 'backup' | 'node'> 
   readonly hash: string;
   readonly validMs: number;
   readonly environments: readonly string[];
+  readonly readServices: readonly string[];
   readonly readKeys: readonly string[];
   readonly writeKeys: readonly string[];
   readonly sources: readonly string[];
@@ -37,16 +38,26 @@ export interface WireTokenBodies {
 }
 
 function tokenToWire(name: string, hash: string, rights: Rights, validMs: number): WireToken {
-  // The log cannot tell an empty list from an absent list, which would allow all environments.
+  // The log cannot tell an empty list from an absent list, which would allow all environments or all services.
   if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');
-  const { environments = [], read_keys: readKeys = [], write_keys: writeKeys = [], ...others } = rightsOf(rights);
-  return { name, hash, ...others, environments, readKeys, writeKeys, sources: others.sources ?? [], validMs };
+  if (rights.read_services?.length === 0) throw new Error('The list read_services of a token must not be empty.');
+  const {
+    environments = [],
+    read_services = [],
+    read_keys = [],
+    write_keys = [],
+    sources = [],
+    ...others
+  } = rightsOf(rights);
+  const lists = { environments, readServices: read_services, readKeys: read_keys, writeKeys: write_keys, sources };
+  return { name, hash, ...others, ...lists, validMs };
 }
 
-function rightsFromWire({ environments, readKeys, writeKeys, ...rights }: WireToken): Rights {
+function rightsFromWire({ environments, readServices, readKeys, writeKeys, ...rights }: WireToken): Rights {
   return rightsOf({
     ...rights,
     environments: environments.length > 0 ? environments : undefined,
+    read_services: readServices.length > 0 ? readServices : undefined,
     read_keys: readKeys,
     write_keys: writeKeys,
   });
@@ -60,7 +71,8 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   'create-token': {
     field: 'createToken',
     level: 7,
-    levelOfContent: ({ environments, backup, read_keys, write_keys, sources, node }) => {
+    levelOfContent: ({ environments, read_services, backup, read_keys, write_keys, sources, node }) => {
+      if (read_services) return 14;
       if (node) return 11;
       return environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7;
     },
@@ -81,6 +93,7 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   'update-token': {
     field: 'updateToken',
     level: 11,
+    levelOfContent: ({ read_services }) => (read_services ? 14 : 11),
     toWire: ({ name, hash, updates, ...rights }) => ({ token: tokenToWire(name, hash, rights, 0), updates }),
     fromWire: ({ token, updates }, requested) => ({
       type: 'update-token',
@@ -111,6 +124,7 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   'invite-nodes': {
     field: 'inviteNodes',
     level: 11,
+    levelOfContent: ({ read_services }) => (read_services ? 14 : 11),
     toWire: ({ nodes, hash, validMs, uses, ca = '', creatorHash = '', secrets, ...rights }) => ({
       offer: tokenToWire(nodes, hash, rights, validMs),
       uses,

@@ -65,7 +65,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
     names:
       'audit createToken deleteToken drainMember invitations invite inviteNodes moveLeadership nodeInvitations removeMember removeNode revokeInvitation revokeNodeInvitation tokenChanges tokens undrainMember updateToken',
     rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember inviteNodes listInvitations listNodeInvitations listTokens moveLeadership removeMember removeNode revokeInvitation revokeNodeInvitation undrainMember updateToken',
-    grpc: 'CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
+    grpc: 'CreateLimitedToken CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
   },
   { right: 'write-keys', names: 'createSession destroySession renewSession writeKeys', rest: '', grpc: '' },
   { right: 'backup', names: 'backUp', rest: 'getSnapshot', grpc: '' },

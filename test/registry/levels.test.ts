@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { Command } from '../../src/model/machine.ts';
 import { fields, levelOfCheckField } from '../../src/model/stored/fields.ts';
 import { parseRegistration } from '../../src/model/validation/validation.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
@@ -58,4 +59,14 @@ test.each(['read_keys', 'write_keys', 'sources'])('a token needs level 9 only if
   const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
   expect(levelOf({ ...token, [right]: [''] })).toBe(9);
   expect(levelOf({ ...token, [right]: [] })).toBe(7);
+});
+
+// A member of an earlier release would skip the field, and let the token read everything.
+test.each<Command>([
+  { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null },
+  { type: 'update-token', name: 'a', hash: 'b', write: [], admin: false, updates: 0 },
+  { type: 'invite-nodes', nodes: '*', hash: 'b', write: [], admin: false, validMs: 1, uses: 1, secrets: [] },
+])('$type needs level 14 only with read_services', (command) => {
+  expect(levelOf(command)).toBeLessThanOrEqual(11);
+  expect(levelOf({ ...command, read_services: ['billing'] } as Command)).toBe(14);
 });

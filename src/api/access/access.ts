@@ -5,14 +5,15 @@ import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
-import { type AnonymousRight, mayHoldSource } from '../../model/tokens.ts';
+import { type AnonymousRight, identityText, mayHoldSource } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { remoteCallerMark } from './agent-protocol.ts';
 import { unknownIssuerText } from './claimed-issuer.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
-import { grantsText, mayChange, nameIn } from './grants.ts';
+import { mayChange, nameIn } from './grants.ts';
 import { HostCheck } from './host-check.ts';
-import type { Identity } from './identity.ts';
+import { type Identity, toIdentityRecord } from './identity.ts';
+import { reportRefusal } from './limited-readers.ts';
 
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
 export type Right = 'none' | 'read' | 'write' | 'write-keys' | 'backup' | 'admin';
@@ -124,8 +125,12 @@ export class Access {
     return lacksRight(identity, `change this ${subject}`, { field: 'name', value: name.slice(0, 100) });
   }
 
-  /** Throws unless the identity is valid and has the right. @param isRenewal whether the caller only renews leases */
-  authorize(right: Right, identity: Identity, caller: Caller, isRenewal: boolean): Identity {
+  /**
+   * Throws unless the identity is valid and has the right.
+   * @param isRenewal whether the caller only renews leases
+   * @param forLimitedReaders whether the operation is open to limited readers
+   */
+  authorize(right: Right, identity: Identity, caller: Caller, isRenewal: boolean, forLimitedReaders = false): Identity {
     if (right === 'none') return identity;
     const end = this.endOf(identity, isRenewal);
     if (end) throw end;
@@ -137,6 +142,7 @@ export class Access {
     }
     if (right === 'read') {
       if (identity === this.anonymous && this.#anonymousRight === 'none') throw this.#needsToken('Requests', caller);
+      if (identity.readLimit && !forLimitedReaders) throw reportRefusal(identity);
     } else if (right === 'write-keys') {
       if (!identity.write_keys?.length) throw this.refusalTo('write keys', identity, caller);
     } else if (identity.write.length === 0 && identity.node === undefined) {
@@ -211,7 +217,7 @@ function withdrawn(): RegistryError {
 }
 
 function lacksRight(identity: Identity, what: string, facts = {}): RegistryError {
-  const message = `The token "${identity.name}" may not ${what}. Its rights are: ${grantsText(identity)}. Use another token.`;
+  const message = `The token "${identity.name}" may not ${what}. Its rights are: ${identityText(toIdentityRecord(identity))}. Use another token.`;
   return new RegistryError('forbidden', message, facts);
 }
 

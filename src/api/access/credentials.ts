@@ -1,11 +1,13 @@
 import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { memoize } from '../../base/memoize.ts';
+import type { ReadLimit } from '../../model/access/read-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { enrolAgain } from '../../model/nodes/enrol-again.ts';
 import { rightsOf, type StoredToken, type TokenService } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
+import { readLimitOf } from './limited-readers.ts';
 import { adminTokenOf, hasChecksum, hashOf, tokenPrefix } from './secrets.ts';
 
 /** The parts of a request that identify its caller. */
@@ -32,6 +34,11 @@ const maxKeptCharacters = 2_048;
 
 const adminHashesOf = memoize(new WeakMap<readonly string[], readonly string[]>(), (secrets: readonly string[]) =>
   secrets.map(adminTokenOf).map(hashOf),
+);
+
+/** A gateway alternates between many tokens on one connection, so their limits are kept apart from the connection. */
+const limitOfToken = memoize(new WeakMap<StoredToken, ReadLimit>(), (token: StoredToken) =>
+  readLimitOf([token], token.node),
 );
 
 /** The token of an `Authorization: Bearer TOKEN` header; `null` without one. */
@@ -102,5 +109,6 @@ function findStoredOwner(token: string, hash: string, tokens: TokenService): Eve
 function resolveIdentity(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
   const { name, expiresAtMs, hash, updates } = stored;
-  return { kind: 'token', name, ...rightsOf(stored), expiresAtMs, hash, updates };
+  const readLimit = stored.read_services && limitOfToken(stored);
+  return { kind: 'token', name, ...rightsOf(stored), readLimit, expiresAtMs, hash, updates };
 }

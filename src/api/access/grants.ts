@@ -1,6 +1,6 @@
 import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { ServedOptions } from '../../model/service.ts';
-import { matchesPattern, type Rights, rightsText } from '../../model/tokens.ts';
+import { matchesPattern, type Rights } from '../../model/tokens.ts';
 import type { Permissions } from '../operation-context.ts';
 import type { Identity } from './identity.ts';
 
@@ -65,15 +65,6 @@ export function byEnvironments<T>(
     parts.set(key, part);
   }
   return [...parts.values()];
-}
-
-/** Formats the rights of an identity, with each grant by itself. */
-export function grantsText(identity: Identity): string {
-  const writing = identity.grants?.filter(({ write }) => write.length > 0) ?? [];
-  if (writing.length < 2) return rightsText(identity);
-  const ofGrants = writing.map(({ write, environments }) => rightsText({ write, environments, admin: false }));
-  const others = rightsText({ ...identity, write: [] });
-  return [...ofGrants, ...(others === 'read' ? [] : [others])].join('; ');
 }
 
 function matches(patterns: Rights['write'], service: string): boolean {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Eventually } from '../../base/eventually.ts';
+import type { ReadLimit } from '../../model/access/read-limits.ts';
 import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
 
 /** Who calls, and with which rights. */
@@ -13,6 +14,8 @@ export interface Identity extends Rights {
    * `environments`, because each pattern applies only to the environments of its own rule.
    */
   readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[];
+  /** Only a limited reader has this field. It decides about reads instead of `read_services`. */
+  readonly readLimit?: ReadLimit | undefined;
   /** The hash of the token, if the token is stored in the replicated state. */
   readonly hash?: string;
   /** How often the stored token had been updated when these rights were read. */
@@ -42,9 +45,10 @@ export function actorOf({ kind, name }: Identity, client: string): string {
   return `${name.length > 64 ? `…${name.slice(-63)}` : name} (${client})`;
 }
 
-/** The record has `grants` only if the environments can differ between the caller's services. */
+/** The record has `grants` and `read_grants` only if the environments can differ between the caller's services. */
 export function toIdentityRecord(identity: Identity): IdentityRecord {
   const { kind, name, grants, expiresAtMs } = identity;
+  const read_grants = kind === 'workload' ? identity.readLimit?.grants : undefined;
   const expires_at = expiresAtMs === null ? null : new Date(expiresAtMs).toISOString();
   return {
     kind,
@@ -53,6 +57,7 @@ export function toIdentityRecord(identity: Identity): IdentityRecord {
     ...(grants?.some((grant) => grant.environments) && {
       grants: grants.map((grant) => ({ write: grant.write, environments: grant.environments })),
     }),
+    ...(read_grants?.some((grant) => grant.environments) && { read_grants }),
     expires_at,
   };
 }

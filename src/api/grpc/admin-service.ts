@@ -28,6 +28,11 @@ interface AdminRequest {
   readonly id?: string;
 }
 
+interface LimitedTokenRequest {
+  readonly token?: AdminRequest | null;
+  readonly read_services?: readonly string[];
+}
+
 function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) => In): Translation {
   return unary<AdminRequest>(operation, async (request, call) => (await call.run(operation, inputOf(request))) ?? {});
 }
@@ -81,6 +86,12 @@ export const adminMethods: Translations = {
     return {};
   }),
   CreateToken: method(operations.createToken, parseTokenRequest),
+  CreateLimitedToken: unary<LimitedTokenRequest>(
+    operations.createToken,
+    async ({ token, read_services = [] }, call) => ({
+      token: await call.run(operations.createToken, { ...parseTokenRequest(token ?? {}), read_services }),
+    }),
+  ),
   ListTokens: method(operations.tokens, () => {}),
   DeleteToken: method(operations.deleteToken, ({ name = '' }) => name),
   GetTokenHistory: method(operations.tokenChanges, () => {}),

@@ -73,6 +73,9 @@ async function follow(
   }
 }
 
+/** This process does not know the rights of its token, so it applies no limit of its own. */
+const caller = { identity: {} } as Permissions;
+
 /** The members check rights and limits, and the reads of MCP need only the registry, the cluster and the sources. */
 function readerOf(client: Client, signal: AbortSignal): McpReader {
   const services: Pick<Services, 'registry' | 'cluster' | 'sources'> = {
@@ -83,8 +86,7 @@ function readerOf(client: Client, signal: AbortSignal): McpReader {
   return {
     client: '',
     signal,
-    run: (operation, input, freshness) =>
-      operation.run(services as Services, input, { ...freshness, signal }, {} as Permissions),
+    run: (operation, input, freshness) => operation.run(services as Services, input, { ...freshness, signal }, caller),
     explain: (thrown) =>
       thrown instanceof RegistryError ? thrown : new RegistryError('internal_error', errorText(thrown)),
   };

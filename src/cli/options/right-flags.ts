@@ -6,6 +6,7 @@ import { collect } from './flag-values.ts';
 export interface RightFlags {
   readonly write?: readonly string[];
   readonly environment?: readonly string[];
+  readonly readServices?: readonly string[];
   readonly node?: string;
   readonly backup?: true;
   readonly readKeys?: readonly string[];
@@ -23,8 +24,13 @@ export function addServiceRightOptions(command: Command): Command {
       collect,
     )
     .option(
+      '--read-services <PATTERN>',
+      'limit reading to the services that match this pattern or --write, without reports (can be repeated, or a list with commas)',
+      collect,
+    )
+    .option(
       '--environment <NAME>',
-      'limit --write to the instances of this environment (can be repeated, or a list with commas)',
+      'limit --write and --read-services to the instances of this environment (can be repeated, or a list with commas)',
       collect,
     )
     .option(
@@ -61,11 +67,12 @@ export function itemsIn(lists: readonly string[]): string[] {
 
 /** A right without a flag is `undefined`, because a member of an earlier release rejects fields that it does not know. */
 export function rightsIn(flags: RightFlags): { readonly [Name in keyof Rights]: Rights[Name] | undefined } {
-  const { write, admin, environment, backup, readKeys, writeKeys, source, node } = flags;
+  const { write, admin, environment, readServices, backup, readKeys, writeKeys, source, node } = flags;
   return {
     write: write && itemsIn(write),
     admin,
     environments: environment && [...new Set(itemsIn(environment).map(longName))],
+    read_services: readServices && itemsIn(readServices),
     backup,
     read_keys: readKeys,
     write_keys: writeKeys,

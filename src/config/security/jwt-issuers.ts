@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
+import { environmentProblem, isEnvironmentPattern, longName } from '../../model/environment-names.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
-import { environmentName } from '../../model/validation/registration-schemas.ts';
 import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../model/validation/token-request.ts';
 import {
   type ClaimPattern,
@@ -38,6 +38,16 @@ const keyPrefixes = z
 const template = (schema: z.ZodType, message: string) =>
   z.string().refine((text) => schema.safeParse(text.replace(placeholder, 'x')).success, message);
 
+const servicePattern = template(namePattern, 'use the name of a service with at most one *, such as "{name}"');
+
+/** Only the own part of a further environment can be a placeholder, as in `pr-{number}-on-staging`. */
+const environmentTemplate = z.preprocess(
+  longName,
+  z.custom<string>((text) => typeof text === 'string' && isEnvironmentPattern(text.replace(placeholder, 'x')), {
+    error: ({ input }) => environmentProblem(input),
+  }),
+);
+
 /**
  * A new field must be optional and have no default. Members of different releases compare and inherit the normal form,
  * so the normal form of an existing configuration must not change.
@@ -57,12 +67,17 @@ const fields = z.strictObject({
       (claims) => Object.keys(claims).length > 0,
       'name at least one claim, such as {"sub": "system:serviceaccount:prod:{name}"}',
     ),
-  write: z.array(template(namePattern, 'use the name of a service with at most one *, such as "{name}"')).default([]),
+  write: z.array(servicePattern).default([]),
   environments: z
-    .array(environmentName)
+    .array(environmentTemplate)
     .min(1, 'name at least one environment, or omit the field to allow all')
     .optional(),
   node: template(z.string().regex(nodeNames.pattern), 'use the name of one node, such as "{name}"').optional(),
+  'read-services': z
+    .array(servicePattern)
+    .min(1, 'name at least one service, or omit the field to allow reading all services')
+    .max(maxPatterns)
+    .optional(),
   'read-keys': keyPrefixes,
   'write-keys': keyPrefixes,
   sources: z
@@ -112,7 +127,15 @@ function* problemsOfClaims(rule: JwtIssuer): Generator<Problem> {
   }
   const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
-  for (const field of ['write', 'read-keys', 'write-keys', 'sources', 'node'] as const) {
+  for (const field of [
+    'write',
+    'environments',
+    'read-services',
+    'read-keys',
+    'write-keys',
+    'sources',
+    'node',
+  ] as const) {
     const used = [rule[field] ?? []].flat().flatMap(placeholdersIn);
     if (used.some((each) => !captured.includes(each))) {
       yield [[field], 'each {placeholder} must be in one of the claims'];
@@ -137,6 +160,9 @@ function* problemsOf(rule: JwtIssuer): Generator<Problem> {
   yield* problemsOfClaims(rule);
   if (rule.admin && rule.environments) {
     yield [['environments'], 'an admin cannot be limited to environments; remove "admin" or "environments"'];
+  }
+  if (rule['read-services'] && (rule.admin || rule.backup)) {
+    yield [['read-services'], '"admin" and "backup" can read all services; remove them or "read-services"'];
   }
   if (rule.node && (rule.admin || rule.backup || rule.sources?.length)) {
     yield [['node'], '"admin", "backup" and "sources" reach beyond a node; remove them or "node"'];

@@ -16,7 +16,7 @@ export const invitationId = z
 export const nodeName = tokenRequest.shape.node.unwrap();
 
 export const nodeInvitationRequest = tokenRequest
-  .pick({ write: true, environments: true, read_keys: true, write_keys: true })
+  .pick({ write: true, environments: true, read_services: true, read_keys: true, write_keys: true })
   .extend({
     nodes: z
       .string()

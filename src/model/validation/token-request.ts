@@ -9,7 +9,7 @@ import {
   type TokenRequest,
   type TokenUpdate,
 } from '../tokens.ts';
-import { environmentName, maxNameCharacters } from './registration-schemas.ts';
+import { environmentPattern, maxNameCharacters } from './registration-schemas.ts';
 import { safeParse } from './safe-parse.ts';
 
 export const maxPatterns = 32;
@@ -34,9 +34,15 @@ export const sourcePattern = z
   .regex(/^(?=.{1,33}$)[a-z0-9-]*\*?[a-z0-9-]*$/, 'Use the name of a source with at most one *, such as "prod-*"');
 
 export const environmentList = z
-  .array(environmentName)
+  .array(environmentPattern)
   .min(1, 'Name at least one environment, or omit the list to allow all environments')
   .max(maxPatterns);
+
+/** The log cannot tell an empty list from an absent list, which allows all services. */
+const readServices = z
+  .array(namePattern)
+  .min(1, 'Name at least one service, or omit the list to allow reading all services')
+  .max(maxPatterns, `Use at most ${maxPatterns} patterns`);
 
 export const maxKeyPrefixCharacters = 256;
 
@@ -63,7 +69,14 @@ export const tokenRequest = z.strictObject({
   admin: z.boolean().default(false).describe('Whether the token has all rights.'),
   environments: environmentList
     .optional()
-    .describe('If present, the token may change only instances whose metadata.environment is in this list.'),
+    .describe(
+      'If present, the token may change only instances whose metadata.environment is in this list. The name of a further environment can have one *.',
+    ),
+  read_services: readServices
+    .optional()
+    .describe(
+      'If present, the token sees only the services that match these patterns or write, and only in its environments. It cannot read reports.',
+    ),
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
   read_keys: keyPrefixes.describe('Prefixes of the keys that the token may read. "" covers all keys.'),
   write_keys: keyPrefixes.describe('Prefixes of the keys that the token may read, write and delete.'),
@@ -94,19 +107,30 @@ export function parseTokenRequest(body: unknown): TokenRequest {
       'An admin token cannot be limited to environments, because it could create a token without the limit. Use write with "*" instead of admin.',
     );
   }
+  if (rights.read_services && (rights.admin || rights.backup)) {
+    throw invalidField(
+      'read_services',
+      'A token with the right admin or backup cannot be limited to read_services, because a backup contains all services. Create another token for that right.',
+    );
+  }
   if (rights.node && (rights.admin || rights.backup || rights.sources?.length)) {
     throw invalidField(
       'node',
       'The token of a node cannot have the rights admin, backup or sources, because they reach beyond its node. Create another token for them.',
     );
   }
-  const [environments, read_keys, write_keys, sources] = [
+  const [environments, read_services, read_keys, write_keys, sources] = [
     rights.environments,
+    rights.read_services,
     rights.read_keys,
     rights.write_keys,
     rights.sources,
   ].map((list) => list && [...new Set<string>(list)]);
-  return { name, ...rightsOf({ ...rights, environments, read_keys, write_keys, sources }), valid_seconds };
+  return {
+    name,
+    ...rightsOf({ ...rights, environments, read_services, read_keys, write_keys, sources }),
+    valid_seconds,
+  };
 }
 
 const { shape } = tokenRequest;
@@ -117,6 +141,7 @@ export const tokenUpdate = z
     add_write: shape.write.unwrap().optional().describe('Names of services to add to write.'),
     admin: z.boolean().nullish(),
     environments: shape.environments.nullable(),
+    read_services: shape.read_services.nullable(),
     backup: shape.backup.nullable(),
     read_keys: shape.read_keys.nullable(),
     write_keys: shape.write_keys.nullable(),

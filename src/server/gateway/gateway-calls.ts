@@ -194,17 +194,24 @@ export class GatewayCalls extends RegistryCalls {
       kind,
       name,
       grants,
+      read_grants,
       expires_at = null,
       ...rights
     } = await this.#callMembers<IdentityRecord>('WhoAmI', {}, options);
     // Protobuf cannot tell an empty list from a missing one, but an empty `environments` would allow no environment.
     const limitOf = ({ environments }: Pick<Rights, 'environments'>) =>
       environments?.length ? environments : undefined;
+    const withLimit = <Grant extends Pick<Rights, 'environments'>>(grant: Grant) => ({
+      ...grant,
+      environments: limitOf(grant),
+    });
+    const read_services = rights.read_services?.length ? rights.read_services : undefined;
     return {
       kind,
       name,
-      ...rightsOf({ ...rights, environments: limitOf(rights) }),
-      ...(grants?.length ? { grants: grants.map((grant) => ({ ...grant, environments: limitOf(grant) })) } : {}),
+      ...rightsOf({ ...withLimit(rights), read_services }),
+      ...(grants?.length ? { grants: grants.map(withLimit) } : {}),
+      ...(read_grants?.length ? { read_grants: read_grants.map(withLimit) } : {}),
       expires_at,
     };
   }

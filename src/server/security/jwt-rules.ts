@@ -1,6 +1,7 @@
 /** This file decides which rights and which name the verified claims of a JWT get (docs/workloads.md). */
 import type { JWTPayload } from 'jose';
 import type { Identity } from '../../api/access/identity.ts';
+import { readLimitOf } from '../../api/access/limited-readers.ts';
 import { printable } from '../../base/text/printable.ts';
 import {
   type ClaimPattern,
@@ -13,6 +14,7 @@ import {
   placeholdersIn,
 } from '../../config/security/jwt-claims.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import { isEnvironmentPattern, isPreview } from '../../model/environment-names.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
 import { identityKinds, type Rights } from '../../model/tokens.ts';
 
@@ -70,10 +72,17 @@ export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
   };
   const [node = '', ...otherNodes] = filled(rule.node ? [rule.node] : []);
   if (rule.node && (otherNodes.length > 0 || !nodeNames.pattern.test(node))) return null;
+  // A claim with `-on-` must not turn a separate environment into a preview, which could read another base.
+  const environments = rule.environments?.flatMap((template) =>
+    filled([template]).filter((each) => isEnvironmentPattern(each) && isPreview(each) === isPreview(template)),
+  );
+  if (environments?.length === 0) return null;
   return {
     ...rule,
     ...(node && { node }),
+    ...(environments && { environments }),
     write: filled(rule.write),
+    ...(rule['read-services'] && { 'read-services': filled(rule['read-services']) }),
     ...(rule['read-keys'] && { 'read-keys': filled(rule['read-keys']) }),
     ...(rule['write-keys'] && { 'write-keys': filled(rule['write-keys']) }),
     ...(rule.sources && { sources: filled(rule.sources) }),
@@ -86,10 +95,10 @@ export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
     matchesOf({ [name]: pattern }, withSingleScopes(rule, claims)).length === 0 ? name : [],
   );
   if (differing.length > 0 || applied(rule, claims)) return differing;
-  // All claims match, but those with the placeholders of `node` do not yield exactly one name.
-  const ofNode = placeholdersIn(rule.node ?? '');
+  // All claims match, but their placeholders do not yield exactly one node, or no valid environment.
+  const unusable = [rule.node ?? [], rule.environments ?? []].flat().flatMap(placeholdersIn);
   return Object.keys(rule.claims).filter((name) =>
-    placeholdersIn(JSON.stringify(rule.claims[name])).some((each) => ofNode.includes(each)),
+    placeholdersIn(JSON.stringify(rule.claims[name])).some((each) => unusable.includes(each)),
   );
 }
 
@@ -103,12 +112,22 @@ export function matchesClaim(rule: JwtIssuer, name: string, value: unknown): boo
  * The first rule with a node limits all rights of a caller who is no admin. Rules for other nodes then do not count.
  * @param rules the results of `applied`
  */
-export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {
+export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants' | 'readLimit'> {
   const node = rules.find((rule) => rule.node)?.node;
-  if (node === undefined || rules.some(({ admin }) => admin)) return unionOf(rules);
+  if (node === undefined || rules.some(({ admin }) => admin)) return { ...unionOf(rules), ...limitOf(rules) };
   const ofNode = rules.filter((rule) => (rule.node ?? node).toLowerCase() === node.toLowerCase());
   const { backup: _backup, sources: _sources, ...rights } = unionOf(ofNode);
-  return { ...rights, node };
+  return { ...rights, ...limitOf(ofNode, node), node };
+}
+
+/** One rule without `read-services` lifts the limit of all others. */
+function limitOf(rules: readonly JwtIssuer[], node?: string): Pick<Identity, 'read_services' | 'readLimit'> {
+  if (rules.some((rule) => !rule['read-services'])) return {};
+  const limited = rules.map((rule) => ({ ...rule, read_services: rule['read-services'] ?? [] }));
+  return {
+    read_services: [...new Set(limited.flatMap((rule) => rule.read_services))],
+    readLimit: readLimitOf(limited, node),
+  };
 }
 
 function unionOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {

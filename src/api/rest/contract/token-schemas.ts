@@ -16,6 +16,10 @@ const rights = {
   write: z.array(z.string()).describe('Names of the services that the token may change. * stands for any text.'),
   admin: z.boolean().describe('Whether the token has all rights.'),
   environments: z.array(z.string()).optional().describe('If present, the token may change only these environments.'),
+  read_services: z
+    .array(z.string())
+    .optional()
+    .describe('If present, the token reads only the services that match these patterns or write.'),
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
   read_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read. "" covers all.'),
   write_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read and write.'),
@@ -55,6 +59,10 @@ export const tokenSchemas = {
       .array(z.object({ write: withRights.write, environments: withRights.environments }))
       .optional()
       .describe('The rights of a JWT that matches several rules. If present, they replace write and environments.'),
+    read_grants: z
+      .array(z.object({ services: z.array(z.string()), environments: z.array(z.string()).optional() }))
+      .optional()
+      .describe('What a limited JWT may read, rule by rule. If present, it replaces read_services.'),
     expires_at,
   }),
   Audit: fieldsOf<AuditPage>()({

@@ -106,14 +106,15 @@ export function addEnrolmentCommands(nodes: CommandWithHelp, io: CommandIo): voi
 }
 
 async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise<void> {
-  const { write, environments, read_keys, write_keys } = rightsIn(flags);
+  const { write, environments, read_services, read_keys, write_keys } = rightsIn(flags);
   const valid_seconds = Math.ceil(parseDurationMs(flags.expires, '--expires', maxInvitationSeconds * 1_000) / 1_000);
   // A member with the operator's own certificate does not know its CA, so the hosts get the CA from --ca.
   const ca = caIn(readCa({ ca: flags.ca }))
     ?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
     ?.join('\n')
     .concat('\n');
-  const body = { nodes, write, environments, read_keys, write_keys, uses: Number(flags.uses), valid_seconds, ca };
+  const rights = { write, environments, read_services, read_keys, write_keys };
+  const body = { nodes, ...rights, uses: Number(flags.uses), valid_seconds, ca };
   parseNodeInvitationRequest(body);
   const created = await askAsOperator<CreatedNodeInvitation>(flags, { method: 'POST', path, body }).catch(
     (error: unknown) => {

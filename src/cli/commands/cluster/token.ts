@@ -31,6 +31,7 @@ interface UpdateFlags extends OutputFlags, RightFlags {
 
 const fieldsOfFlags = new Map<string, keyof Rights>([
   ['write', 'write'],
+  ['read-services', 'read_services'],
   ['environment', 'environments'],
   ['node', 'node'],
   ['read-keys', 'read_keys'],
@@ -69,6 +70,9 @@ ${example("create billing --write 'billing,billing-*'")}
 
   A client that only finds services:
   $ chora-manifest token create dashboard --read
+
+  A service that sees only the services that it calls:
+  $ chora-manifest token create web --write web --read-services 'billing,shared-*'
 
   A pipeline that may change every service in staging, for 90 days:
   $ chora-manifest token create ci --write '*' --environment staging --expires 90d
@@ -110,7 +114,10 @@ export function addTokenCommand(program: CommandWithHelp, io: CommandIo): void {
     .addOption(outputOption(['lines', 'json', 'yaml']))
     .option('--expires <TIME>', 'the token expires after this time, such as 12h or 90d')
     .optionsGroup('Rights:')
-    .option('--read', 'allow only finding and watching services; every token has this right')
+    .option(
+      '--read',
+      'allow only finding and watching all services; every token without --read-services has this right',
+    )
     .action((name: string, flags: CreateFlags) => create(name, flags, io));
   addRightOptions(creating);
   const updating = add(
@@ -157,20 +164,33 @@ export function addTokenCommand(program: CommandWithHelp, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, write = [], environment, backup, readKeys, writeKeys, source, node, admin = false, expires } = flags;
+  const { read, readServices, write = [], environment, backup, readKeys, writeKeys, source, node } = flags;
+  const { admin = false, expires } = flags;
   if (environment && admin) {
     const hint = "replace --admin with --write '*'";
     throw usageError('an admin token cannot be limited to environments', hint);
   }
-  if (environment && write.length === 0) {
-    const hint = "add --write 'PATTERN', or --write '*' for all services of the environment";
-    throw usageError('--environment limits only writes, and every token may read all services', hint);
+  if (readServices && read) {
+    throw usageError('--read allows reading all services, and --read-services only some', 'give only one of them');
+  }
+  if (environment && write.length === 0 && !readServices) {
+    const hint = "add --write 'PATTERN' or --read-services 'PATTERN', with '*' for all services of the environment";
+    throw usageError('without --read-services, --environment limits only writes', hint);
   }
   if (source && !admin && write.length === 0) {
     const hint = "add --write 'PATTERN' for the services of the source, or --write '*' for all services";
     throw usageError('--source alone allows no instance in the source', hint);
   }
-  if (!read && !admin && !backup && !readKeys && !writeKeys && node === undefined && write.length === 0) {
+  if (
+    !read &&
+    !readServices &&
+    !admin &&
+    !backup &&
+    !readKeys &&
+    !writeKeys &&
+    node === undefined &&
+    write.length === 0
+  ) {
     throw usageError(
       'the token has no right',
       "add --read, --write 'PATTERN', --read-keys PREFIX, --write-keys PREFIX, --backup or --admin",
@@ -206,6 +226,8 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   parseRequest(tokenUpdate, body);
   const path = `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}`;
   const updated = await askAsOperator<TokenRecord>(flags, { method: 'PATCH', path, body }).catch((error: unknown) => {
+    if (body.read_services !== undefined && isUnknownRight(error))
+      throw tooOld({ read_services: [] }, 'The token is unchanged.');
     if (!(error instanceof RegistryError) || error.code !== 'method_not_allowed') throw error;
     throw new CommandError('The member cannot update tokens.', exitCodes.failure, upgradeHint);
   });
@@ -216,12 +238,13 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
 
 function hasLimitsOf(asked: Rights, created: Rights): boolean {
   const text = (list?: readonly string[]) => JSON.stringify([...new Set(list)].sort());
-  const has = (right: 'environments' | 'read_keys' | 'write_keys' | 'sources') =>
+  const has = (right: 'environments' | 'read_services' | 'read_keys' | 'write_keys' | 'sources') =>
     text(created[right]) === text(asked[right]);
   const hasBackup = !asked.backup || created.backup === true;
   return (
     created.node === asked.node &&
     has('environments') &&
+    has('read_services') &&
     (created.admin || (hasBackup && has('read_keys') && has('write_keys') && has('sources')))
   );
 }
@@ -236,8 +259,12 @@ async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<Comm
   return tooOld(asked, outcome);
 }
 
-function tooOld({ read_keys, write_keys, sources, node }: Rights, outcome: string): CommandError {
+function tooOld(
+  { read_services, read_keys, write_keys, sources, node }: Partial<Rights>,
+  outcome: string,
+): CommandError {
   const earlierOptions = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
-  const options = node ? '--node' : sources ? '--source' : earlierOptions;
+  const laterOption = (read_services && '--read-services') ?? (node && '--node') ?? (sources && '--source');
+  const options = laterOption || earlierOptions;
   return new CommandError(`The member does not support ${options}. ${outcome}`, exitCodes.failure, upgradeHint);
 }

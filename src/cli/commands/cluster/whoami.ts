@@ -1,5 +1,5 @@
 import { bearerToken } from '../../../client/calls/token.ts';
-import { type IdentityRecord, rightsText } from '../../../model/tokens.ts';
+import { type IdentityRecord, identityText } from '../../../model/tokens.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,
@@ -16,18 +16,9 @@ import { type Column, renderData, renderTable } from '../../terminal/output.ts';
 const columns: readonly Column<IdentityRecord>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'KIND', value: ({ kind }) => kind },
-  { title: 'RIGHTS', value: rightsOf },
+  { title: 'RIGHTS', value: identityText },
   { title: 'EXPIRES', value: ({ expires_at }) => expires_at ?? 'never' },
 ];
-
-/** A JWT that matches several rules has the patterns of each rule only in the environments of that rule. */
-function rightsOf(identity: IdentityRecord): string {
-  const { grants, admin } = identity;
-  if (!grants || admin) return rightsText(identity);
-  const writes = grants.filter(({ write }) => write.length > 0).map((grant) => rightsText({ ...grant, admin }));
-  const others = rightsText({ ...identity, write: [] });
-  return [...writes, ...(others === 'read' ? [] : [others])].join('; ') || 'read';
-}
 
 export function addWhoAmICommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('whoami'))
