@@ -7,6 +7,7 @@ import { longStep, slice } from '../../base/slices.ts';
 import { scopeOfService } from '../../consul/members-alias.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { hasNoAddress } from '../../model/consul/meta.ts';
+import { isFurther } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -28,7 +29,7 @@ interface Query {
 }
 
 /** The name of a service can contain dots, so only an environment and `leader` count as labels in front of it. */
-function parseQuery(text: string, isLabel = isReserved): Query {
+function parseQuery(text: string, isLabel = (label: string) => isReserved(label) || isFurther(label)): Query {
   const parts = text.split('.');
   const start = parts.findIndex((part, at) => !isLabel(part.toLowerCase()) || at === parts.length - 1);
   return { name: parts.slice(start).join('.'), labels: parts.slice(0, start) };
@@ -86,7 +87,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
     isForLeader: selector.isForLeader,
     *make(instances, origin, defaultEnvironment) {
       const elections = electionsAmong(instances);
-      const matches = matcherOf(selector, { elections, defaultEnvironment });
+      const matches = matcherOf(selector, { elections, instances, defaultEnvironment });
       const fits = (instance: Instance) => {
         const entry = matches(instance) ? entryOf(instance, datacenter, origin, null) : null;
         if (!entry || !hasNames(entry, { name }) || hasNoAddress(entry.service.meta)) return null;

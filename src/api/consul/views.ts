@@ -254,7 +254,7 @@ function* encoding<T>(
   const parts: Buffer[] = [];
   const regions = new Set<string>();
   const elections = electionsAmong(instances);
-  const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
+  const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, instances, defaultEnvironment });
   const isOmitted = ({ registration: { compat } }: Instance) =>
     compat &&
     ((selection.isForHostAgent && compat.consul.external) || (form.isForCallers && hasNoAddress(compat.consul.meta)));

@@ -47,10 +47,10 @@ export function* findingTargets(
 ): Sliced<readonly DnsTarget[] | null> {
   const elections = electionsAmong(all);
   const matcherFor = ({ conditions }: ServiceName) =>
-    matcherOf(selectorOfName(conditions), { elections, defaultEnvironment });
+    matcherOf(selectorOfName(conditions), { elections, instances: all, defaultEnvironment });
   const isSelected = matcherFor(name);
   // With a default environment, a name can be empty although it has instances after the label of another environment.
-  const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections });
+  const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections, instances: all });
   const instances = name.datacenter === nearestDatacenter ? yield* findingNearest(all, name, isSelected) : all;
   const found = new Map<string, DnsTarget>();
   let best = never;

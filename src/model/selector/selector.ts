@@ -3,11 +3,12 @@
  * a selector. `test/api/selector/` sends the same selectors through all of them.
  *
  * Anybody who registers an instance chooses its tags, but a token limits its environment. So a tag must never stand in for
- * the environment of an instance that has one.
+ * the environment of an instance that has one. The exception is the name of a further environment, such as `staging-eu`,
+ * which is an ordinary tag on the instances outside the further environments.
  */
 
 import { environmentIn } from '../consul/meta.ts';
-import { environmentOfWord, environmentSpelled, longName } from '../environment-names.ts';
+import { baseOf, environmentOfWord, environmentSpelled, isFurther, isPreview, longName } from '../environment-names.ts';
 import type { MetadataHeader } from '../instance-header.ts';
 import { electionOf } from '../locks/election-groups.ts';
 import type { Instance } from '../machine.ts';
@@ -17,8 +18,10 @@ import type { InstanceFilter } from '../service.ts';
 export const leaderLabel = 'leader';
 
 export interface Selector {
-  /** The environments that the labels name. An instance that has an environment must be in each of them. */
+  /** The standard environments that the labels name. An instance that has an environment must be in each of them. */
   readonly environments: readonly string[];
+  /** The further environments that the labels name. Such a label can also be a tag, so it excludes no instance by itself. */
+  readonly further: readonly string[];
   readonly isForLeader: boolean;
   /** An instance must have all labels of one of these lists. There are several lists, because a tag can contain dots. */
   readonly readings: readonly (readonly string[])[];
@@ -55,7 +58,9 @@ export function selectorOfName(conditions: string | undefined): Selector {
   const labels = conditions?.split('.') ?? [];
   const readings = [labels];
   // A word such as `test` can be a label of its own, or a part of a tag with dots.
-  for (const isOwn of [isLongLabel, isReserved, () => false]) {
+  const tests = [isLongLabel, isReserved, () => false];
+  const withFurther = tests.map((isOwn) => (label: string) => isOwn(label) || isFurther(label));
+  for (const isOwn of labels.some(isFurther) ? [...tests, ...withFurther] : tests) {
     const others = labels.filter((label) => !isOwn(label));
     const reading = [...labels.filter(isOwn), others.join('.')];
     if (others.length > 1 && !readings.some((each) => each.at(-1) === reading.at(-1))) readings.push(reading);
@@ -70,8 +75,12 @@ export function selectorOfTags(given: readonly string[]): Selector {
   return { ...reservedIn(labels), readings: [tags], hasVersions: false };
 }
 
-function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 'isForLeader'> {
-  return { environments: labels.filter(namesEnvironment).map(longName), isForLeader: labels.includes(leaderLabel) };
+function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 'further' | 'isForLeader'> {
+  return {
+    environments: labels.filter(namesEnvironment).map(longName),
+    further: labels.filter(isFurther),
+    isForLeader: labels.includes(leaderLabel),
+  };
 }
 
 /** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
@@ -86,7 +95,8 @@ export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 
 
 /** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
 export function isForeignTag(tag: string, { environment }: MetadataHeader): boolean {
-  return environment !== undefined && namesEnvironment(tag) && longName(tag) !== environment;
+  if (environment === undefined || tag === environment) return false;
+  return namesEnvironment(tag) ? longName(tag) !== environment : isFurther(environment) && isFurther(tag);
 }
 
 /** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
@@ -124,6 +134,8 @@ function environmentsWithCandidates(instances: readonly Instance[]): Map<string,
 /** What a selector means also depends on the other instances of the service, and on the member's options. */
 export interface SelectorContext {
   readonly elections: ElectionLookup;
+  /** All instances of the selected services, whatever their health is. They decide whether a preview falls back. */
+  readonly instances: readonly Instance[];
   /** If a selector names no environment, it omits the instances of all environments except this one. */
   readonly defaultEnvironment?: Environment | undefined;
 }
@@ -131,7 +143,34 @@ export interface SelectorContext {
 export type Matcher = (instance: Instance) => boolean;
 
 /** Returns the test for the instances that a selector means. The caller checks the name of the service and the health. */
-export function matcherOf(selector: Selector, { elections, defaultEnvironment }: SelectorContext): Matcher {
+export function matcherOf(selector: Selector, context: SelectorContext): Matcher {
+  const previews = [...selector.further, context.defaultEnvironment ?? ''].filter(isPreview);
+  if (previews.length === 0) return exactMatcherOf(selector, context);
+  const inBase = exactMatcherOf(withBases(selector), {
+    ...context,
+    defaultEnvironment: baseOf(context.defaultEnvironment) ?? context.defaultEnvironment,
+  });
+  const inPreview = exactMatcherOf(selector, context);
+  const running = new Set<string>();
+  for (const instance of context.instances) {
+    // A label such as `runs-on-staging` stays a tag for the services that have this tag.
+    if (previews.some((preview) => hasLabel(instance, preview))) running.add(instance.registration.name);
+  }
+  return (instance) => (running.has(instance.registration.name) ? inPreview : inBase)(instance);
+}
+
+function withBases(selector: Selector): Selector {
+  const replaced = (label: string) => (selector.further.includes(label) && baseOf(label)) || label;
+  const bases = selector.further.map(replaced);
+  return {
+    ...selector,
+    readings: selector.readings.map((labels) => labels.map(replaced)),
+    environments: [...selector.environments, ...bases.filter(namesEnvironment)],
+  };
+}
+
+/** Works like `matcherOf`, but a preview does not fall back to its base. */
+function exactMatcherOf(selector: Selector, { elections, defaultEnvironment }: SelectorContext): Matcher {
   const { isForLeader, readings, hasVersions } = selector;
   const wanted = selector.environments.length > 0 || !defaultEnvironment ? selector.environments : [defaultEnvironment];
   if (wanted.length === 0 && readings[0]?.length === 0) return () => true;
@@ -140,7 +179,8 @@ export function matcherOf(selector: Selector, { elections, defaultEnvironment }:
     const isElsewhere = environment !== undefined && wanted.some((each) => each !== environment);
     if (isElsewhere && selector.environments.length > 0) return false;
     // The default environment does not hide an instance from a whole label for its environment, such as `qa`.
-    const admits = (labels: readonly string[]) => labels.some((label) => environmentOfWord(label) === environment);
+    const admits = (labels: readonly string[]) =>
+      labels.some((label) => label === environment || environmentOfWord(label) === environment);
     if (isForLeader && instance.leaderToken === undefined && elections(instance)) return false;
     // The leader of the candidates in production can be an instance without an environment.
     const led = isForLeader && instance.leaderToken !== undefined ? electionOf(environment) : undefined;
@@ -157,6 +197,7 @@ export function matcherOf(selector: Selector, { elections, defaultEnvironment }:
 
 function hasLabel({ registration: { compat, metadata }, leaderToken }: Instance, label: string): boolean {
   if (longName(label) === metadata.environment || (label === leaderLabel && leaderToken !== undefined)) return true;
+  if (isFurther(metadata.environment) && isFurther(label)) return false;
   // `qa` and `uat` both count as staging, but each finds only the instances that were registered with it.
   const meta = metadata.environment && compat?.consul.meta;
   if (meta && meta.environment?.trim().toLowerCase() === label && environmentIn(meta) === metadata.environment)
