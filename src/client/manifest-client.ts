@@ -259,9 +259,9 @@ export class ManifestClient {
     return findService(this.#finder, name, options);
   }
 
-  /** A filter that names an environment replaces the client's environment, and matches exactly. */
+  /** A filter that names environments replaces the client's environment, and never falls back. */
   #environmentFor(filter: InstanceFilter): Environment | undefined {
-    return filter?.environment === undefined ? this.#finder.environment : undefined;
+    return (filter?.environment ?? filter?.include_environment) === undefined ? this.#finder.environment : undefined;
   }
 
   /** All instances of a service, healthy ones first. */

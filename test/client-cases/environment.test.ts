@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
+import { checkedEnvironment } from '../../src/client/discovery/own-environment.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type ClientSettings, ManifestClient } from '../../src/client/index.ts';
@@ -107,7 +108,20 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
     });
     await expect(client.getService('web', { environment: 'qa' as Environment })).rejects.toThrow('environment must');
     vi.stubEnv('MANIFEST_ENVIRONMENT', 'qa');
-    expect(connect).toThrow('MANIFEST_ENVIRONMENT must be "development", "staging" or "production", not "qa".');
+    expect(connect).toThrow(/^MANIFEST_ENVIRONMENT must be .*, not "qa". You may mean "staging-qa"/);
+  });
+
+  test('a broken preview does not fall back, and a filter can name other environments', async () => {
+    const { connect, writer, put } = await start();
+    await put({ id: 's', environment: 'staging' });
+    await put({ id: 'pr', environment: 'pr-12-on-staging' });
+    await writer.setMaintenance({ name: 'web', id: 'pr', draining: true });
+    const client = connect({ environment: 'pr-12-on-staging' });
+    using view = await client.follow({ status: 'serving' }).ready();
+    expect(view.get('web')).toEqual([]);
+    expect(await client.getInstances('web', { status: 'serving' })).toEqual([]);
+    expect(idsOf(await client.getInstances('web', { include_environment: '*' }))).toEqual(['s', 'pr']);
+    expect(idsOf(await writer.getInstances('web'))).toEqual(['s']);
   });
 
   test('a leader without an environment leads production, but not staging', async () => {
@@ -148,7 +162,7 @@ test('after a loss of data, an instance of staging does not replace the last kno
   const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
   const contents = new ViewContents({}, undefined, () => {}, awaited, {
     environment: 'production',
-    hasHidden: () => false,
+    reachedUnfiltered: () => undefined,
   });
   for (const environment of ['production', 'staging'] as const) {
     contents.beginState(true);
@@ -156,4 +170,36 @@ test('after a loss of data, an instance of staging does not replace the last kno
     contents.completeState({ confirmedAtMs: 0, untilMs: 1 });
     expect(idsOf(contents.shown.get('web'))).toEqual(['production']);
   }
+});
+
+test('after a loss of data, the return of the base does not replace the last known instances of a preview', () => {
+  const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
+  const scope = { environment: 'pr-12-on-staging', reachedUnfiltered: () => undefined } as const;
+  const contents = new ViewContents({}, undefined, () => {}, awaited, scope);
+  for (const environment of ['pr-12-on-staging', 'staging'] as const) {
+    contents.beginState(true);
+    contents.addToState({ ...record('web', environment, 1), metadata: { environment } });
+    contents.completeState({ confirmedAtMs: 0, untilMs: 1 });
+    expect(idsOf(contents.shown.get('web'))).toEqual(['pr-12-on-staging']);
+  }
+  contents.dropExpired(1);
+  expect(idsOf(contents.shown.get('web'))).toEqual(['staging']);
+});
+
+describe('the name of an environment', () => {
+  /** `accepted` has the long name of each text, and `refused` has the name that the refusal suggests. */
+  const {
+    accepted,
+    refused,
+  }: Record<'accepted' | 'refused', Record<string, string | null>> = JSON.parse(
+    readFileSync(new URL('environment-name-cases.json', import.meta.url), 'utf8'),
+  );
+
+  test.for(Object.entries(accepted))('%j means %s', ([text, name]) => {
+    expect(checkedEnvironment(text)).toBe(name);
+  });
+
+  test.for(Object.entries(refused))('%j is refused, with the suggestion %s', ([text, meant]) => {
+    expect(() => checkedEnvironment(text)).toThrow(meant ? `You may mean "${meant}".` : 'Use a name');
+  });
 });

@@ -12,7 +12,12 @@ import support  # noqa: F401
 from support.fake_registry import FakeRegistry
 
 from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord, ValidationError
+from chora_manifest_client.client_partition import ClientPartition
+from chora_manifest_client.keep_times import KeepTimes
+from chora_manifest_client.own_environment import checked_environment
+from chora_manifest_client.served_as import mark_of, served_as
 from chora_manifest_client.testing import state
+from chora_manifest_client.viewed_service import ViewedService
 
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/environment-cases.json"
 
@@ -98,6 +103,47 @@ class OwnEnvironment(unittest.TestCase):
         self.assertRaises(ValidationError, self.connect().get_service, "web", environment="qa")
         with mock.patch.dict(os.environ, MANIFEST_ENVIRONMENT="qa"):
             self.assertRaisesRegex(ValidationError, ": MANIFEST_ENVIRONMENT must be", self.connect)
+
+    def test_accepts_and_refuses_the_same_names_as_the_typescript_client(self) -> None:
+        names = json.loads(CASES.with_name("environment-name-cases.json").read_text())
+        for text, name in names["accepted"].items():
+            self.assertEqual(checked_environment(text), name)
+            self.assertEqual(mark_of({"manifest_served_as": served_as("web", name)}), f"web/{name}")
+        for text, meant in names["refused"].items():
+            with self.subTest(text):
+                advice = f'You may mean "{meant}"' if meant else "Use a name"
+                self.assertRaisesRegex(ValidationError, advice, checked_environment, text)
+
+    def test_a_broken_preview_does_not_fall_back_and_a_filter_can_name_other_environments(self) -> None:
+        self.put("s", environment="staging")
+        self.put("pr", environment="pr-12-on-staging")
+        writer, client = self.connect(), self.connect(environment="pr-12-on-staging")
+        writer.set_maintenance("web", "pr", draining=True)
+        self.assertEqual(client.get_instances("web", status="serving"), [])
+        with CachedRegistry(client) as cache:
+            self.assertEqual(ids_of(cache.get_instances("web", status="serving")), [])
+        self.assertEqual(ids_of(client.get_instances("web", include_environment="*")), ["s", "pr"])
+        self.assertEqual(ids_of(writer.get_instances("web")), ["s"])
+
+    def test_the_test_registry_does_not_let_a_preview_take_an_id_of_its_base(self) -> None:
+        self.put("s", environment="staging")
+        self.put("a")
+        writer, preview = self.connect(), {"environment": "pr-12-on-staging"}
+        with self.assertRaises(ValidationError):
+            writer.register("web", "1.0.0", {"REST": "http://10.0.0.1:80"}, preview, instance_id="s")
+        self.assertRaises(ValidationError, writer.update, "web", "a", metadata=preview)
+        writer.update("web", "a", metadata={"environment": "staging-qa"})
+
+    def test_after_a_loss_of_data_the_return_of_the_base_does_not_replace_a_preview(self) -> None:
+        self.put("s", environment="staging")
+        self.put("pr", environment="pr-12-on-staging")
+        preview, base = self.connect().get_instances("web", include_environment="*")
+        service = ViewedService(False, "pr-12-on-staging", False, ClientPartition(60), 0)
+        service.replace([preview, base], 1, None)
+        service.replace([base], 1, KeepTimes().after_loss(0, 0))
+        self.assertEqual(ids_of(service.records()), ["pr"])
+        service.drop_missing(service.drop_at)
+        self.assertEqual(ids_of(service.records()), ["s"])
 
     def test_a_leader_without_an_environment_leads_production_but_not_staging(self) -> None:
         writer, address = self.connect(), {"REST": "http://10.0.0.1:80"}

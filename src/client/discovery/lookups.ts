@@ -4,10 +4,11 @@ import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
+import { isReached, reachedAmong } from '../../model/selector/reach.ts';
 import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
 import { fetchPages } from '../calls/pages.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
-import { isIn, isUsed, ownFilterOf, widened } from './own-environment.ts';
+import { environmentOf, ownFilterOf, widened } from './own-environment.ts';
 
 export interface Lookup {
   readonly filter: InstanceFilter;
@@ -24,7 +25,9 @@ export async function instancesOf(
 ): Promise<readonly InstanceRecord[]> {
   const read = async (sent: InstanceFilter) => (await calls.getInstances(name, sent, options)).value;
   if (environment === undefined) return read(filter);
-  return chosenOf(await read(widened(filter)), filter, environment, async (own) => (await read(own)).length > 0);
+  return chosenOf(await read(widened(filter, environment)), filter, environment, async (own) =>
+    placesOf(await read(own)),
+  );
 }
 
 /** Yields the instances of all services by name and id, and reads them page by page. */
@@ -37,29 +40,32 @@ export async function* allInstances(
     for await (const { value } of pages) yield* value.instances;
   }
   if (environment === undefined) return yield* read(filter);
-  let withOwn: Promise<ReadonlySet<string>> | undefined;
-  for await (const records of byService(read(widened(filter)))) {
-    yield* await chosenOf(records, filter, environment, async (own, name) => {
-      withOwn ??= namesOf(read(own));
-      return (await withOwn).has(name);
+  let places: Promise<Places> | undefined;
+  for await (const records of byService(read(widened(filter, environment)))) {
+    yield* await chosenOf(records, filter, environment, (own) => {
+      places ??= placesOf(read(own));
+      return places;
     });
   }
 }
 
 /**
  * @param records the instances of one service that match the widened filter
- * @param isFound asks the registry whether the service has an instance that matches another filter
+ * @param readPlaces asks the registry where the instances are that match another filter
  */
 async function chosenOf(
   records: readonly InstanceRecord[],
   filter: InstanceFilter,
   environment: Environment,
-  isFound: (own: InstanceFilter, name: string) => Promise<boolean>,
+  readPlaces: (own: InstanceFilter) => Promise<Places>,
 ): Promise<readonly InstanceRecord[]> {
-  const hasOwn = records.some((record) => isIn(record, environment));
-  const used = records.filter((record) => isUsed(record, environment, hasOwn));
-  const own = hasOwn ? null : ownFilterOf(filter, environment);
-  if (own && used[0] && (await isFound(own, used[0].name))) return [];
+  const used = reachedAmong(records, environment, environmentOf);
+  const [first] = used;
+  const own = first && environmentOf(first) !== environment && ownFilterOf(filter, environment);
+  if (own) {
+    const places = await readPlaces(own);
+    if (!isReached(environmentOf(first), environment, (step) => places.has(`${first.name}/${step}`))) return [];
+  }
   return filter.datacenter === nearestDatacenter ? nearestRecords(used) : used;
 }
 
@@ -75,8 +81,11 @@ async function* byService(sorted: AsyncIterable<InstanceRecord>): AsyncGenerator
   if (records.length > 0) yield records;
 }
 
-async function namesOf(records: AsyncIterable<InstanceRecord>): Promise<ReadonlySet<string>> {
-  const names = new Set<string>();
-  for await (const { name } of records) names.add(name);
-  return names;
+/** Has an entry `SERVICE/ENVIRONMENT` for each environment in which a service runs. */
+type Places = ReadonlySet<string>;
+
+async function placesOf(records: AsyncIterable<InstanceRecord> | Iterable<InstanceRecord>): Promise<Places> {
+  const places = new Set<string>();
+  for await (const record of records) places.add(`${record.name}/${environmentOf(record) ?? ''}`);
+  return places;
 }

@@ -5,12 +5,11 @@
  * With `datacenter: 'nearest'`, the client searches all regions for its environment before it falls back.
  */
 
-import { environmentProblem, environmentSpelled } from '../../model/environment-names.ts';
+import { environmentProblem, isFurther, isPreview, parseEnvironment } from '../../model/environment-names.ts';
 import { invalidParameter } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, datacenterOf, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
-import { isReached } from '../../model/selector/reach.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 
 /**
@@ -18,38 +17,42 @@ import type { InstanceFilter } from '../../model/service.ts';
  * @throws RegistryError `invalid_parameter`, because a misspelled name would only find instances without an environment
  */
 export function checkedEnvironment(value: unknown, setting = 'environment'): Environment {
-  const environment = environmentSpelled(value);
+  const environment = parseEnvironment(value);
   if (environment) return environment;
   const message = `${setting} ${environmentProblem(value)}.`;
   throw invalidParameter('environment', message, value);
 }
 
-export function isIn(record: InstanceRecord, environment: Environment): boolean {
-  return record.metadata?.environment === environment;
-}
-
-/** @param hasOwn whether the service has an instance in the environment, whatever its status is */
-export function isUsed(record: InstanceRecord, environment: Environment, hasOwn: boolean): boolean {
-  return isReached(record.metadata?.environment, environment, hasOwn);
-}
-
-/** Returns the filter to send. It asks for all regions instead of the nearest, which may have only other environments. */
-export function widened(filter: InstanceFilter): InstanceFilter {
-  return filter.datacenter === nearestDatacenter ? { ...filter, datacenter: allDatacenters } : filter;
+export function environmentOf(record: InstanceRecord): Environment | undefined {
+  return record.metadata?.environment;
 }
 
 /**
- * A filter such as a tag can hide the instances that a service has in the environment. The client must not fall back to
- * instances without an environment then, so it looks for the hidden instances with a second filter.
+ * Returns the filter to send. It asks for all regions instead of the nearest, which may have only other environments.
+ * It includes the client's environment only if that is a further one, because older members refuse that filter.
+ */
+export function widened(filter: InstanceFilter, environment: Environment | undefined): InstanceFilter {
+  return {
+    ...filter,
+    ...(filter.datacenter === nearestDatacenter && { datacenter: allDatacenters }),
+    ...(isFurther(environment) && filter.environment === undefined && { include_environment: environment }),
+  };
+}
+
+/**
+ * A filter such as a tag can hide the instances that a service has in the environment. The client must not fall back
+ * then, so it looks for the hidden instances with a second filter.
  * @returns that second filter, or `null` if the result of `filter` is enough to decide
  */
 export function ownFilterOf(filter: InstanceFilter, environment: Environment): InstanceFilter | null {
-  const { services, name, datacenter: _, ...conditions } = filter;
+  const { services, name, datacenter: _, environment: _exact, include_environment: _included, ...conditions } = filter;
   if (Object.values(conditions).every((value) => value === undefined)) return null;
   // An instance without an environment can be the leader of the candidates in production.
   if (filter.leader === true && environment === electionOf(undefined)) return null;
   const isLocal = filter.datacenter === undefined && filter.source === undefined;
-  return widened({ services, name, environment, ...(!isLocal && { datacenter: datacenterOf(filter) }) });
+  // The filter can also hide the instances in the base of a preview.
+  const exact = !isPreview(environment) && { environment };
+  return widened({ services, name, ...exact, ...(!isLocal && { datacenter: datacenterOf(filter) }) }, environment);
 }
 
 /** Returns the words that name the environment and the regions of a lookup in an error, with a space before them. */

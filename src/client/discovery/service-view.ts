@@ -127,9 +127,11 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#environment = environment;
     this.#rotation = new Rotation(calls.facilities.random);
     const own = environment && ownFilterOf(filter, environment);
-    const unfiltered = own ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }) : undefined;
-    const hasHidden = (name: string) => (unfiltered ? unfiltered.#contents.held.has(name) : false);
-    const scope = environment && { environment, hasHidden };
+    const unfiltered = own
+      ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }, environment)
+      : undefined;
+    const reachedUnfiltered = (name: string) => unfiltered && unfiltered.#contents.reachedOf(name);
+    const scope = environment && { environment, reachedUnfiltered };
     this.#awaited = new AwaitedInstances(calls.facilities, keepMs, () => this.#dropOutdated());
     const report = (difference: RecordChange) => this.#report(difference);
     this.#contents = new ViewContents(filter, options.exceptSource, report, this.#awaited, scope);

@@ -1,7 +1,9 @@
+import { isPreview } from '../../model/environment-names.ts';
 import { invalidParameter } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
-import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import type { ChangeEvent, Environment, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
+import { isReachable } from '../../model/selector/reach.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { AwaitedInstances } from './awaited-instances.ts';
@@ -10,7 +12,7 @@ import { EnvironmentTable, type ViewScope } from './environment-table.ts';
 import { InstanceTable } from './instance-table.ts';
 import { leaderAmong } from './leader.ts';
 import { NearestTable } from './nearest-table.ts';
-import { isUsed, widened } from './own-environment.ts';
+import { environmentOf, widened } from './own-environment.ts';
 
 /** The times of the instances that a view keeps after the registry has lost its data, on the client's clock. */
 export interface KeptTimes {
@@ -20,15 +22,15 @@ export interface KeptTimes {
   readonly untilMs: number;
 }
 
-/** The instances of one service in one region, which the view has kept from before the registry lost its data. */
-type Unconfirmed = Pick<InstanceRecord, 'name' | 'datacenter'> & KeptTimes;
+/** The instances with one `keyOf`, which the view has kept from before the registry lost its data. */
+type Unconfirmed = Pick<InstanceRecord, 'name'> & KeptTimes;
 
 /**
  * Decides which instances a `ServiceView` has, from the events of its watch.
  *
  * If the registry loses its data, the last known instances stay until their service returns. Each region of a service
  * returns on its own. Copies usually return before local instances register again, and would otherwise draw all traffic
- * to another region.
+ * to another region. A preview returns on its own too, so that its callers do not reach the base in the meantime.
  */
 export class ViewContents {
   /**
@@ -71,7 +73,10 @@ export class ViewContents {
     this.#scope = scope;
     this.#inEnvironment = scope && new EnvironmentTable(this.#held, scope);
     if (filter.datacenter === nearestDatacenter) this.#nearest = new NearestTable(this.held);
-    this.watched = { ...widened(filter), ...(selectsRunning(filter.status) && { status: undefined }) };
+    this.watched = {
+      ...widened(filter, scope?.environment),
+      ...(selectsRunning(filter.status) && { status: undefined }),
+    };
   }
 
   /** The instances of all watched regions. */
@@ -97,7 +102,12 @@ export class ViewContents {
     return leaderAmong(this.held.get(name), asked);
   }
 
-  /** Call this when the result of `hasHidden` may have changed for a service. */
+  /** See `EnvironmentTable.reachedOf`. */
+  reachedOf(name: string): Environment | undefined {
+    return this.#inEnvironment?.reachedOf(name);
+  }
+
+  /** Call this when the result of `reachedUnfiltered` may have changed for a service. */
   review(name: string): void {
     this.#changed(name, []);
   }
@@ -172,7 +182,7 @@ export class ViewContents {
     const before = this.#held.find(name, id);
     const match = status === 'down' || matches === false ? null : { ...facts, status };
     const after = match && this.#includes(match) ? match : null;
-    const dropped = after ? this.#dropUnconfirmed(after, id) : [];
+    const dropped = after ? this.#dropUnconfirmed(name, keyOf(after), id) : [];
     if (after) this.#held.set(after);
     else this.#held.delete(name, id);
     this.#changed(name, [...dropped, { before, after }]);
@@ -180,9 +190,9 @@ export class ViewContents {
 
   /** Removes the instances from before a loss of data that have been kept long enough. */
   dropExpired(nowMs: number): void {
-    for (const unconfirmed of this.#unconfirmed.values()) {
-      if (unconfirmed.untilMs > nowMs) return;
-      this.#changed(unconfirmed.name, this.#dropUnconfirmed(unconfirmed));
+    for (const [key, { name, untilMs }] of this.#unconfirmed) {
+      if (untilMs > nowMs) return;
+      this.#changed(name, this.#dropUnconfirmed(name, key));
     }
   }
 
@@ -195,7 +205,7 @@ export class ViewContents {
     const { name, id, status, presumed, source } = record;
     if (source !== undefined && source === this.#exceptSource) return false;
     // After a loss of data, an instance of another environment must not count as the return of its service.
-    if (this.#scope && !isUsed(record, this.#scope.environment, false)) return false;
+    if (this.#scope && !isReachable(environmentOf(record), this.#scope.environment)) return false;
     if (this.#status === 'serving') return isServing(record);
     if (this.#status !== 'up' || isTakenAsUp(record)) return true;
     return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
@@ -236,22 +246,19 @@ export class ViewContents {
     const listed = new Set([...whole].map(keyOf));
     for (const key of listed) this.#unconfirmed.delete(key);
     for (const record of this.#held) {
-      const { name, id, datacenter } = record;
+      const { name, id } = record;
       const key = keyOf(record);
       if (listed.has(key) || whole.find(name, id) || !(isNewCluster || this.#unconfirmed.has(key))) continue;
       whole.set(record);
-      if (!this.#unconfirmed.has(key))
-        this.#unconfirmed.set(key, { ...(datacenter && { datacenter }), name, ...times });
+      if (!this.#unconfirmed.has(key)) this.#unconfirmed.set(key, { name, ...times });
     }
   }
 
   /** @param except the id of an instance to keep, because the caller is about to update it */
-  #dropUnconfirmed(place: Pick<InstanceRecord, 'name' | 'datacenter'>, except?: string): RecordChange[] {
-    if (this.#unconfirmed.size === 0 || !this.#unconfirmed.delete(keyOf(place))) return [];
-    const dropped = this.#held
-      .get(place.name)
-      .filter(({ id, datacenter }) => id !== except && datacenter === place.datacenter);
-    for (const { name, id } of dropped) this.#held.delete(name, id);
+  #dropUnconfirmed(name: string, key: string, except?: string): RecordChange[] {
+    if (!this.#unconfirmed.delete(key)) return [];
+    const dropped = this.#held.get(name).filter((record) => record.id !== except && keyOf(record) === key);
+    for (const { id } of dropped) this.#held.delete(name, id);
     return dropped.map((before) => ({ before, after: null }));
   }
 
@@ -265,6 +272,7 @@ function selectsRunning(status: InstanceFilter['status']): boolean {
   return status === 'up' || status === 'serving';
 }
 
-function keyOf({ name, datacenter = '' }: Pick<InstanceRecord, 'name' | 'datacenter'>): string {
-  return `${name}/${datacenter}`;
+function keyOf({ name, datacenter = '', metadata }: Pick<InstanceRecord, 'name' | 'datacenter' | 'metadata'>): string {
+  const preview = isPreview(metadata?.environment) ? metadata.environment : '';
+  return `${name}/${datacenter}/${preview}`;
 }

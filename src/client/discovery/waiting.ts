@@ -88,8 +88,8 @@ export interface DatacenterOption {
 /** Where the calls that choose an instance for you look for it. They have no other filters. */
 export interface PlaceOptions extends DatacenterOption {
   /**
-   * The environment to choose from, instead of the client's. Instances without an environment are chosen only if the
-   * service has no instance in this environment.
+   * The environment to choose from, instead of the client's. The base of a preview, and then the instances without an
+   * environment, are chosen only if the service has no instance in this environment.
    */
   readonly environment?: Environment | undefined;
 }

@@ -1,4 +1,6 @@
+import { allEnvironments } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { InstanceFilter } from '../../model/service.ts';
 import { isWrongQuery } from '../calls/call-errors.ts';
 
 /**
@@ -13,8 +15,32 @@ export type OptionalField = 'reason' | 'cluster_events' | 'grouped' | 'force';
  * Whether a member of an older release has rejected the request because of the field. The client validates the value
  * before it sends it, so a member that knows the field does not reject it.
  */
-export function isRejected(field: OptionalField, error: unknown): boolean {
+export function isRejected(field: OptionalField | 'include_environment', error: unknown): boolean {
   return error instanceof RegistryError && isWrongQuery(error) && error.field === field;
+}
+
+/**
+ * Returns the query to repeat after a member of an older release has rejected `include_environment=*`, or else `null`.
+ * Such a member has no further environments, so its result is complete without the filter. A single environment is never
+ * omitted, because a preview would then reach its base unnoticed.
+ */
+export function withoutAllEnvironments<Query extends InstanceFilter>(query: Query, error: unknown): Query | null {
+  const isUnknown = query.include_environment === allEnvironments && isRejected('include_environment', error);
+  return isUnknown ? { ...query, include_environment: undefined } : null;
+}
+
+/** Sends a lookup, and repeats it as `withoutAllEnvironments` says. */
+export async function withAllEnvironments<Query extends InstanceFilter, Result>(
+  query: Query,
+  send: (query: Query) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await send(query);
+  } catch (error) {
+    const older = withoutAllEnvironments(query, error);
+    if (!older) throw error;
+    return send(older);
+  }
 }
 
 /** Sends a request, and repeats it without the field if the member does not know the field. */

@@ -28,7 +28,7 @@ import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts
 import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { parseEvents } from './events.ts';
 import { MemberUrl } from './member-url.ts';
-import { isRejected, withOptional } from './optional-fields.ts';
+import { isRejected, withAllEnvironments, withOptional, withoutAllEnvironments } from './optional-fields.ts';
 import { failureOf, type OutgoingRequest, type RestResponse, read, readText, request, send } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
@@ -158,12 +158,14 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     },
 
     getInstances: async (name, filter = {}, options) =>
-      get(options, { query: queryOf(filter), path: `${pathOf(name)}/instances` }),
+      withAllEnvironments(filter, (sent) => get(options, { query: queryOf(sent), path: `${pathOf(name)}/instances` })),
     list: async (query = {}, options) =>
-      get(options, { path: '/v1/services', query: queryOf(query) }, (response) => ({
-        instances: response.body as readonly InstanceRecord[],
-        ...totalAndNext(response),
-      })),
+      withAllEnvironments(query, (sent) =>
+        get(options, { path: '/v1/services', query: queryOf(sent) }, (response) => ({
+          instances: response.body as readonly InstanceRecord[],
+          ...totalAndNext(response),
+        })),
+      ),
     catalog: async (query = {}, options) =>
       get(options, { path: '/v1/catalog', query: queryOf(query) }, (response) => ({
         services: response.body as readonly ServiceSummary[],
@@ -194,8 +196,10 @@ function restMember(given: string, ca: CaSource): RemoteMember {
           return yield* events(sent, options);
         } catch (error) {
           const field = (['cluster_events', 'grouped'] as const).find((each) => isRejected(each, error));
-          if (!field || sent[field] === undefined) throw error;
-          sent = { ...sent, [field]: undefined };
+          const older =
+            field && sent[field] !== undefined ? { ...sent, [field]: undefined } : withoutAllEnvironments(sent, error);
+          if (!older) throw error;
+          sent = older;
         }
       }
     },

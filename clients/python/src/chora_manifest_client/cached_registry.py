@@ -246,7 +246,7 @@ class CachedRegistry:
         latest = self._second_reads.get(question)
         if latest is None or latest[0] is not records:
             own = question.about_own(records)
-            latest = (records, None if own is None else _SecondRead(own, records))
+            latest = (records, None if own is None else _SecondRead(own, records, question.environment))
             self._second_reads.set(question, latest)
         return latest[1]
 
@@ -377,10 +377,11 @@ class _Question(NamedTuple):
 
 
 class _SecondRead:
-    """The read that decides whether instances without an environment may be used."""
+    """The read that decides whether the instances of a fallback may be used."""
 
-    def __init__(self, question: _Question, records: Records) -> None:
+    def __init__(self, question: _Question, records: Records, environment: str) -> None:
         self.question = question
+        self._environment = environment
         self._records = records
         self._latest: Tuple[Records, Records] = ((), records)
 
@@ -388,7 +389,7 @@ class _SecondRead:
         """Returns the usable instances. They are the same tuple for as long as the result of the read is."""
         latest = self._latest
         if latest[0] is not own:
-            latest = self._latest = (own, without_fallback(self._records, own))
+            latest = self._latest = (own, without_fallback(self._records, own, self._environment))
         return latest[1]
 
 

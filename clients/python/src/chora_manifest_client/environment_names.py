@@ -1,19 +1,51 @@
-"""The spellings of environments. ``environment-names.ts`` has the same table for the registry and for TypeScript.
+"""The grammar of the names of environments. ``environment-names.ts`` has the same grammar for the registry and TypeScript.
 
 The client sends only the long names, because members of older releases know no others.
 """
 
 from __future__ import annotations
 
-from typing import Any, Dict, Mapping
+import difflib
+import re
+from typing import Any, Dict, Mapping, Optional
 
+#: The standard environments. The further ones, such as ``staging-qa`` and ``pr-12-on-staging``, are in no list.
 ENVIRONMENTS = ("development", "staging", "production")
 _LONG_NAMES = {**{name: name for name in ENVIRONMENTS}, "dev": "development", "stage": "staging", "prod": "production"}
+
+#: The name of an environment is one label of DNS.
+_MAX_CHARACTERS = 63
+_PREVIEW_INFIX = "-on-"
+_WORD = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
+_BASE = re.compile(f"(staging|development)(-{_WORD})?")
+
+
+def is_further(value: Any) -> bool:
+    """Returns whether a value is exactly the name of a separate environment or of a preview."""
+    if not isinstance(value, str) or value in ENVIRONMENTS or len(value) > _MAX_CHARACTERS:
+        return False
+    own, infix, base = value.partition(_PREVIEW_INFIX)
+    if not infix:
+        return _BASE.fullmatch(value) is not None
+    return _PREVIEW_INFIX not in base and re.fullmatch(_WORD, own) is not None and _BASE.fullmatch(base) is not None
+
+
+def is_environment(value: Any) -> bool:
+    """Returns whether a value is exactly the long name of an environment."""
+    return value in ENVIRONMENTS or is_further(value)
+
+
+def base_of(environment: Optional[str]) -> Optional[str]:
+    """Returns the environment whose services a preview borrows, or ``None`` for any other environment."""
+    return (environment or "").partition(_PREVIEW_INFIX)[2] or None
 
 
 def long_name(value: Any) -> Any:
     """Returns the long name for a spelling. Any other value stays as it is, so that the validation can report it."""
-    return _LONG_NAMES.get(value.lower(), value) if isinstance(value, str) else value
+    if not isinstance(value, str):
+        return value
+    name = value.lower()
+    return name if is_further(name) else _LONG_NAMES.get(name, value)
 
 
 def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
@@ -27,9 +59,28 @@ def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
     return copy
 
 
+def _suggested(text: str) -> Optional[str]:
+    """Returns the environment that a text probably means, such as ``staging-qa`` for ``qa``."""
+    name = re.sub(r"[\s_.]+", "-", text.strip().lower())
+    own, infix, base = name.partition(_PREVIEW_INFIX)
+    if infix:
+        meant = f"{own}{infix}{_suggested(base) or ''}"
+    elif re.fullmatch(r"(pr|mr|preview|review)-?[0-9]+", name):
+        meant = f"{name}{_PREVIEW_INFIX}staging"
+    else:
+        first, *rest = name.split("-")
+        standard = [_LONG_NAMES[first]] if first in _LONG_NAMES else difflib.get_close_matches(first, ENVIRONMENTS, 1, 0.8)
+        meant = "-".join([*standard, *rest] if standard else ["development" if first == "develop" else "staging", name])
+    return meant if is_environment(meant) else None
+
+
 def environment_problem(value: Any) -> str:
     """Returns the rest of the sentence that refuses a value, which follows the name of the field."""
-    rule = 'must be "development", "staging" or "production"'
-    if not isinstance(value, str) or len(value) > 64:
-        return rule
-    return f'{rule}, not "{value}". For a further environment, use one of these and add a tag'
+    rule = 'must be "development", "staging", "production" or a further environment'
+    examples = 'such as "staging-qa" or "pr-12-on-staging"'
+    if not isinstance(value, str) or len(value) > 2 * _MAX_CHARACTERS:
+        return f"{rule} {examples}"
+    meant = _suggested(value)
+    too_long = f" of at most {_MAX_CHARACTERS} characters," if len(value) > _MAX_CHARACTERS else ""
+    advice = f'You may mean "{meant}"' if meant else f"Use a name{too_long} {examples}"
+    return f'{rule}, not "{value}". {advice}'

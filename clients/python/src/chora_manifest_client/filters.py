@@ -38,7 +38,9 @@ class InstanceFilters(ChoiceFilters, total=False):
             presumed up, and do not drain.
         tag: one tag, or several that must all be present.
         dependency: only instances that depend on this service.
-        environment: ``development``, ``staging`` or ``production``.
+        environment: only instances in exactly this environment, such as ``production`` or ``staging-qa``.
+        include_environment: also the instances of this further environment and of its base, or with ``"*"`` of all. A
+            lookup otherwise omits the further environments.
         interface: only instances with an interface of this type.
         version: a version, or a range such as ``"^1.2"`` or ``">=2 <4"``.
         instance_id: only the instance with this id.
@@ -51,6 +53,7 @@ class InstanceFilters(ChoiceFilters, total=False):
     """
 
     environment: Optional[str]
+    include_environment: Optional[str]
     datacenter: Optional[str]
 
 
@@ -68,7 +71,7 @@ class Filters(InstanceFilters, total=False):
 
 _PLAIN = (
     "status", "tag", "dependency", "environment", "interface", "version", "instance_id", "source", "datacenter", "name",
-    "service",
+    "service", "include_environment",
 )  # fmt: skip
 _METADATA = ("region", "owner")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
@@ -144,7 +147,7 @@ def encodable(query: Query) -> Query:
     for name, value in query:
         if _SURROGATE.search(f"{name}{value}"):
             raise _invalid(f"{name!r} must be valid Unicode, without unpaired surrogates.", name)
-    places = ("environment", "metadata.environment")
+    places = ("environment", "include_environment", "metadata.environment")
     return tuple((name, long_name(value) if name in places else value) for name, value in query)
 
 

@@ -55,8 +55,9 @@ class LookupCalls:
         return self._environment if named is None else checked_environment(named)
 
     def _environment_for(self, filters: Query) -> Optional[str]:
-        """A filter that names an environment replaces the environment of the client, and matches exactly."""
-        return None if self._environment is None or "environment" in dict(filters) else self._environment
+        """A filter that names environments replaces the environment of the client, and never falls back."""
+        is_named = any(name in ("environment", "include_environment") for name, _ in filters)
+        return None if is_named else self._environment
 
     def _find(
         self, name: Optional[str], filters: Query, environment: Optional[str], consistency: Optional[str] = None
@@ -64,10 +65,10 @@ class LookupCalls:
         """Works like ``_request_instances``, but returns only the instances that a client in the environment uses."""
         if environment is None:
             return self._request_instances(name, filters, consistency)
-        found = self._request_instances(name, widened(filters), consistency)
+        found = self._request_instances(name, widened(filters, environment), consistency)
         used = used_of_services(found.instances, environment, NEAREST in filters)
         if own := own_query(filters, environment, used):
-            used = list(without_fallback(used, self._request_instances(name, own, consistency).instances))
+            used = list(without_fallback(used, self._request_instances(name, own, consistency).instances, environment))
         is_local = NEAREST in filters and not any("datacenter" in record for record in used)
         return Lookup(used, found.revision, None if is_local else found.copy_age)
 

@@ -1,8 +1,8 @@
 """Decides which instances a client in an environment uses.
 
-It uses the instances of that environment, and the instances without an environment only if the service has none in it. The
-client applies this rule itself, so the rule also holds with members of older releases. ``own-environment.ts`` has the same
-rule for TypeScript.
+It tries its own environment, then the base if it is in a preview, and then the instances without an environment. It skips a
+step only if the service has no instance at all there. The client applies this rule itself, so the rule also holds with members
+of older releases. ``reach.ts`` and ``own-environment.ts`` have the same rule for TypeScript.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import itertools
 from typing import Any, Iterable, List, Optional, Sequence, Tuple
 
-from .environment_names import ENVIRONMENTS, environment_problem, long_name
+from .environment_names import base_of, environment_problem, is_environment, is_further, long_name
 from .errors import ValidationError
 from .member import Query
 from .nearest import nearest_records, place_of
@@ -26,22 +26,29 @@ _OF_WHOLE_SERVICES = ("service", "name", "datacenter")
 def checked_environment(value: Any, setting: str = "environment") -> str:
     """Raises ``ValidationError`` for a misspelled name, which would only find instances without an environment."""
     name = long_name(value)
-    if name in ENVIRONMENTS:
+    if is_environment(name):
         return str(name)
     message = f"{setting} {environment_problem(value)}."
     raise ValidationError("validation_error", message, field="environment")
 
 
+def _steps_of(environment: str) -> Tuple[Optional[str], ...]:
+    """Returns the environments that a client tries in turn. ``None`` stands for the instances without an environment."""
+    base = base_of(environment)
+    return (environment, None) if base is None else (environment, base, None)
+
+
 def is_usable(record: ServiceRecord, environment: str) -> bool:
     """Returns whether a client in the environment can ever use the instance."""
-    return _environment_of(record) in (environment, None)
+    return _environment_of(record) in _steps_of(environment)
 
 
 def used_records(records: Sequence[ServiceRecord], environment: Optional[str], is_nearest: bool) -> Tuple[ServiceRecord, ...]:
     """Chooses among the instances of one service: first the environment, and then the nearest region within it."""
     if environment is not None:
-        own = [record for record in records if _environment_of(record) == environment]
-        records = own or [record for record in records if _environment_of(record) is None]
+        present = set(map(_environment_of, records))
+        reached = next((step for step in _steps_of(environment) if step in present), None)
+        records = [record for record in records if _environment_of(record) == reached]
     return nearest_records(records) if is_nearest else tuple(records)
 
 
@@ -51,32 +58,49 @@ def used_of_services(records: Iterable[ServiceRecord], environment: str, is_near
     return [record for _, found in services for record in used_records(list(found), environment, is_nearest)]
 
 
-def widened(filters: Query) -> Query:
-    """Returns the filters to send. They ask for all regions instead of the nearest, so that the client can choose."""
-    return tuple(_ALL_REGIONS if each == NEAREST else each for each in filters)
+def widened(filters: Query, environment: Optional[str]) -> Query:
+    """Returns the filters to send. They ask for all regions instead of the nearest, so that the client can choose.
+
+    They include the client's environment only if that is a further one, because older members refuse that filter.
+    """
+    sent = tuple(_ALL_REGIONS if each == NEAREST else each for each in filters)
+    if environment is None or not is_further(environment):
+        return sent
+    return (*(each for each in sent if each[0] != "include_environment"), ("include_environment", environment))
 
 
 def own_query(filters: Query, environment: Optional[str], used: Iterable[ServiceRecord]) -> Optional[Query]:
     """Returns a second query whose result ``without_fallback`` needs, or ``None`` if ``used`` is the final result.
 
-    A filter such as a tag can hide the instances that a service has in the environment. The client must not fall back to
-    instances without an environment then.
+    A filter such as a tag can hide the instances that a service has in the environment, or in the base of a preview. The
+    client must not fall back then.
     """
     kept = tuple(each for each in filters if each[0] in _OF_WHOLE_SERVICES)
-    if environment is None or kept == filters or all(map(_environment_of, used)):
+    if environment is None or kept == filters or all(_environment_of(record) == environment for record in used):
         return None
     # An instance without an environment can be the leader of the candidates in production.
     if ("leader", "true") in filters and environment == "production":
         return None
     # A filter by the source also finds copies from other regions.
     regions = (_ALL_REGIONS,) if "source" in dict(filters) and "datacenter" not in dict(filters) else ()
-    return (*widened(kept), *regions, ("environment", environment))
+    return (*widened(kept, None), *regions, ("include_environment" if base_of(environment) else "environment", environment))
 
 
-def without_fallback(used: Iterable[ServiceRecord], own: Iterable[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
-    """Removes the instances without an environment of the services that have an instance in ``own``."""
-    names = {record["name"] for record in own}
-    return tuple(record for record in used if _environment_of(record) is not None or record["name"] not in names)
+def without_fallback(used: Iterable[ServiceRecord], own: Iterable[ServiceRecord], environment: str) -> Tuple[ServiceRecord, ...]:
+    """Removes the instances of the services that have an instance in ``own`` at an earlier step."""
+    places = {(record["name"], _environment_of(record)) for record in own}
+    steps = _steps_of(environment)
+
+    def is_reached(record: ServiceRecord) -> bool:
+        return not any((record["name"], step) in places for step in steps[: steps.index(_environment_of(record))])
+
+    return tuple(filter(is_reached, used))
+
+
+def preview_of(record: ServiceRecord) -> Optional[str]:
+    """Returns the environment of an instance if that is a preview."""
+    environment = _environment_of(record)
+    return environment if base_of(environment) else None
 
 
 def where_of(environment: Optional[str], datacenter: Optional[str]) -> str:

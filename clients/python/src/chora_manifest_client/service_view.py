@@ -78,7 +78,7 @@ class ServiceView:
         self._environment = environment
         #: What the registry filters by. It would not report the end of an instance that is ``unknown`` to a watch of those
         #: that are ``up``. For the nearest region, the view needs all regions and chooses among them when it is read.
-        self.query: Query = tuple(each for each in widened(filters) if not self._own_status or each[0] != "status")
+        self.query: Query = tuple(each for each in widened(filters, environment) if not self._own_status or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
         self._cut = ClientPartition(keep.outage)

@@ -95,7 +95,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             ca_file: the only certificates to trust, in PEM. It is read again when it changes. Default: the variable
                 ``MANIFEST_CA_FILE``, then the certificates of the system.
             ssl_context: your own TLS settings, instead of ``ca_file``.
-            environment: ``development``, ``staging`` or ``production``. Lookups, caches and waits stay in it, and
+            environment: a name such as ``production`` or ``pr-12-on-staging``. Lookups, caches and waits stay in it, and
                 ``serve`` registers in it. It applies neither to other registrations nor to locks. Default: the variable
                 ``MANIFEST_ENVIRONMENT``; ``""`` means all environments. Tests can pass an ``Environment`` with time and
                 randomness instead.
@@ -334,8 +334,8 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         Args:
             consistency: ``"stale"`` returns the state of one member at once, without asking the leader.
             datacenter: the region to choose from. ``"nearest"`` uses another region if no local instance is usable.
-            environment: the environment to choose from, instead of the client's. Instances without an environment are
-                chosen only if the service has no instance in this environment.
+            environment: the environment to choose from, instead of the client's. The base of a preview, and then the
+                instances without an environment, are chosen only if the service has no instance in this environment.
             filters: see ``InstanceFilters``, such as ``version="^2"``.
 
         Raises:

@@ -8,11 +8,14 @@ from .awaited_instances import AwaitedInstances
 from .keep_times import Kept
 from .nearest import region_of
 from .client_partition import ClientPartition
-from .own_environment import used_records
+from .own_environment import preview_of, used_records
 from .records import ServiceRecord
 from .rotation import is_serving, list_order
 
 Records = Tuple[ServiceRecord, ...]
+
+#: The region and the preview of the instances that return together after a loss of data.
+_Part = Tuple[str, Optional[str]]
 
 
 class ViewedService:
@@ -20,6 +23,7 @@ class ViewedService:
 
     If the registry loses its data, the last known instances stay until the service returns. Each region returns on its own.
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
+    A preview returns on its own too, so that its callers do not reach the base in the meantime.
     """
 
     def __init__(
@@ -32,9 +36,9 @@ class ViewedService:
         self._awaited = AwaitedInstances(cut)
         self._version = 0
         self._sorted: Tuple[int, Records] = (0, ())
-        #: The regions whose instances are from before a loss of data.
-        self._missing: Dict[str, Kept] = {}
-        #: When the first of those regions, or the first awaited instance, must be removed; infinity if there is none.
+        #: The parts whose instances are from before a loss of data.
+        self._missing: Dict[_Part, Kept] = {}
+        #: When the first of those parts, or the first awaited instance, must be removed; infinity if there is none.
         self.drop_at = float("inf")
         #: When the copy of each region last equalled that region, according to the latest response for this service.
         self.copied_at: Dict[str, float] = {}
@@ -58,13 +62,13 @@ class ViewedService:
         """
         if lost is not None:
             self._awaited.losses.clear()
-        listed = set(map(region_of, records))
-        missing: Dict[str, Kept] = {}
-        for region in set(map(region_of, self._instances.values())) - listed:
-            times = self._missing.get(region, lost)
+        listed = set(map(_part_of, records))
+        missing: Dict[_Part, Kept] = {}
+        for part in set(map(_part_of, self._instances.values())) - listed:
+            times = self._missing.get(part, lost)
             if times is not None:
-                missing[region] = times
-        kept = [record for record in self._instances.values() if region_of(record) in missing]
+                missing[part] = times
+        kept = [record for record in self._instances.values() if _part_of(record) in missing]
         self._set((*kept, *records), missing)
         self.revision = revision
 
@@ -96,7 +100,7 @@ class ViewedService:
 
     def _stand_in(self, key: str, latest: Optional[ServiceRecord], matches: bool, now: float) -> Optional[ServiceRecord]:
         before = self._instances.get(key)
-        if before is None or region_of(before) in self._missing:
+        if before is None or _part_of(before) in self._missing:
             return None
         if self._omits_draining and latest is not None and latest.get("draining"):
             self._awaited.losses.pop(key, None)
@@ -120,8 +124,8 @@ class ViewedService:
         self._awaited.losses.pop(record["id"], None)
         if not matches:
             self._instances.pop(record["id"], None)
-        elif region_of(record) in self._missing:
-            self._drop([region_of(record)], record)
+        elif self._missing and _part_of(record) in self._missing:
+            self._drop([_part_of(record)], record)
         else:
             self._instances[record["id"]] = record
         if is_serving(record):
@@ -131,9 +135,9 @@ class ViewedService:
 
     def listed_at(self, region: str) -> float:
         """When a region's instances were last listed, if they are from before a loss of data or a cut; otherwise infinity."""
-        times = self._missing.get(region)
+        missing = (times.confirmed_at for part, times in self._missing.items() if part[0] == region)
         awaited = (loss.since for loss in self._awaited.losses.values() if region_of(loss.record) == region)
-        return min(awaited, default=float("inf")) if times is None else times.confirmed_at
+        return min((*missing, *awaited), default=float("inf"))
 
     def drop_missing(self, now: float) -> None:
         """Removes the instances from before a loss of data or a cut that have been kept long enough."""
@@ -141,14 +145,14 @@ class ViewedService:
             self.change(loss.record, loss.matches, self.revision)
         if not self._awaited.wait_for_missed_changes(now):
             self._drop_replaced(self._instances)
-        self._drop([region for region, times in self._missing.items() if now >= times.until])
+        self._drop([part for part, times in self._missing.items() if now >= times.until])
 
-    def _drop(self, regions: Sequence[str], *added: ServiceRecord) -> None:
+    def _drop(self, parts: Sequence[_Part], *added: ServiceRecord) -> None:
         # Readers take no lock, so the old instances and their successor must change places in one step.
-        kept = [record for record in self._instances.values() if region_of(record) not in regions]
-        self._set((*kept, *added), {region: times for region, times in self._missing.items() if region not in regions})
+        kept = [record for record in self._instances.values() if _part_of(record) not in parts]
+        self._set((*kept, *added), {part: times for part, times in self._missing.items() if part not in parts})
 
-    def _set(self, records: Iterable[ServiceRecord], missing: Dict[str, Kept]) -> None:
+    def _set(self, records: Iterable[ServiceRecord], missing: Dict[_Part, Kept]) -> None:
         self._instances = {record["id"]: record for record in records}
         self._version += 1
         self._missing = missing
@@ -163,3 +167,7 @@ class ViewedService:
             instances.sort(key=list_order)
             known = self._sorted = (version, used_records(instances, self._environment, self._is_nearest))
         return known[1]
+
+
+def _part_of(record: ServiceRecord) -> _Part:
+    return region_of(record), preview_of(record)

@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, Dict, Iterator, List, Mapping, Optional, Sequence
 
-from ..environment_names import ENVIRONMENTS, environment_problem, long_name
+from ..environment_names import environment_problem, is_environment, long_name
 from .json_body import parse_json
 from .state import Rejection, invalid
 
@@ -89,11 +89,11 @@ def wait_seconds_in(query: Query, default: str) -> float:
     return seconds
 
 
-def environment_in(query: Query) -> Optional[str]:
-    text: Optional[str] = long_name(one_in(query, "environment"))
-    if text is None or text in ENVIRONMENTS:
+def environment_in(query: Query, parameter: str = "environment") -> Optional[str]:
+    text: Optional[str] = long_name(one_in(query, parameter))
+    if text is None or is_environment(text) or (parameter, text) == ("include_environment", "*"):
         return text
-    raise invalid("environment", environment_problem(text), text, "invalid_parameter")
+    raise invalid(parameter, environment_problem(text), text, "invalid_parameter")
 
 
 def choice_in(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:

@@ -7,7 +7,7 @@ import unicodedata
 from typing import Callable, Dict, Sequence
 
 from .. import clock
-from ..environment_names import ENVIRONMENTS, environment_problem, with_long_names
+from ..environment_names import environment_problem, is_environment, with_long_names
 from .claims import Claim
 from .http_calls import Call, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .state import Record, Rejection, State, invalid, valid_name
@@ -142,6 +142,6 @@ def _body(call: Call, known: Sequence[str]) -> Record:
         if name not in known:
             raise invalid(name, "is not a known field; omit it")
     body = with_long_names(body)
-    if body.get("environment", "staging") not in ENVIRONMENTS:
+    if not is_environment(body.get("environment", "staging")):
         raise invalid("environment", environment_problem(body["environment"]), body["environment"])
     return body

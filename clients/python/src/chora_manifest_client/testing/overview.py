@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Dict, List, Mapping, Optional, Sequence
 
+from ..environment_names import base_of
 from .elections import election_of
 from .state import Record
 
@@ -45,7 +46,10 @@ def _unserved_anywhere(records: Sequence[Record]) -> Optional[Record]:
     """Examines each environment by itself. An instance without an environment counts as production."""
     groups: Dict[str, List[Record]] = {"production": [], "staging": [], "development": []}
     for record in records:
-        groups[record["metadata"].get("environment", "production")].append(record)
+        environment = record["metadata"].get("environment", "production")
+        # A preview never needs attention.
+        if base_of(environment) is None:
+            groups.setdefault(environment, []).append(record)
     alive = [group for group in groups.values() if any(_health_of(record) != "unhealthy" for record in group)]
     found = [each for each in map(_unserved, alive) if each]
     interfaces = list(dict.fromkeys(name for each in found for name in each["interfaces"]))

@@ -10,6 +10,7 @@ import math
 import re
 import uuid
 import zlib
+from dataclasses import replace
 from datetime import datetime
 from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from urllib.parse import parse_qs, unquote, urlencode
@@ -30,7 +31,7 @@ from .watches import watch
 
 _FILTERS = (
     "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "leader",
-    "source", "datacenter", "metadata.KEY",
+    "source", "datacenter", "metadata.KEY", "include_environment",
 )  # fmt: skip
 _OF_ALL = ("service", "name")
 _OF_SERVICES = ("status", "tag", "interface", "environment", "version", "region", "owner", "datacenter")
@@ -471,7 +472,7 @@ class RestApi:
     def _history(self, call: Call) -> Reply:
         own = ("type", "since", "until", "before", "grouped", "cluster_events", "limit")
         refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *own, "consistency", *_POLL))
-        conditions = _filter(call.query, is_of_changes=True)
+        conditions = replace(_filter(call.query, is_of_changes=True), include_environment="*")
         types = call.query.get("type", [])
         for kind in types:
             if kind not in _CHANGE_TYPES:
@@ -724,6 +725,7 @@ def _filter(query: Query, service: Optional[str] = None, is_of_changes: bool = F
         status=choice_in(query, "status", ("serving", "up", "unhealthy", "unknown", "down")),
         tags=tuple(tags),
         environment=environment_in(query),
+        include_environment=environment_in(query, "include_environment"),
         dependency=None if dependency is None else valid_name(dependency, "dependency", code),
         interface=one_in(query, "interface"),
         instance_id=None if instance_id is None else valid_id(instance_id, "instance_id", code),

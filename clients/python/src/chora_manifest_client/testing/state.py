@@ -15,7 +15,7 @@ from urllib.parse import unquote, urlsplit
 
 from .. import clock
 from ..arguments import MAX_REASON_LENGTH
-from ..environment_names import ENVIRONMENTS, environment_problem, with_long_names
+from ..environment_names import base_of, environment_problem, is_environment, is_further, with_long_names
 from ..filters import text_of
 from ..records import ServiceRecord
 from ..rotation import is_serving
@@ -102,6 +102,8 @@ class Filter:
     status: Optional[str] = None
     tags: Tuple[str, ...] = ()
     environment: Optional[str] = None
+    #: Reports show all environments. A lookup omits the further ones that it does not name.
+    include_environment: Optional[str] = "*"
     dependency: Optional[str] = None
     interface: Optional[str] = None
     instance_id: Optional[str] = None
@@ -126,12 +128,27 @@ class Filter:
             and self.datacenter is None
             and self.instance_id in (None, record["id"])
             and self.environment in (None, metadata.get("environment"))
+            and self._shows(metadata.get("environment"))
             and (self.interface is None or self.interface in record["interfaces"])
             and (self.dependency is None or self.dependency in metadata.get("dependencies", ()))
             and all(tag in metadata.get("tags", ()) for tag in self.tags)
             and (self.version is None or is_within(record["version"], self.version))
             and all(key in metadata and _is_equal(metadata[key], text) for key, text in self.metadata.items())
         )
+
+    def _shows(self, environment: Optional[str]) -> bool:
+        if self.include_environment == "*" or self.instance_id or self.source or not is_further(environment):
+            return True
+        return environment in (self.environment, self.include_environment, base_of(self.include_environment))
+
+
+def _check_move(previous: Record, record: Record) -> None:
+    """Otherwise a preview that is deployed from the files of staging would replace the instance of staging."""
+    before, after = previous["metadata"].get("environment"), record["metadata"].get("environment")
+    if before == after or not (is_further(before) or is_further(after)) or (before is None and base_of(after) is None):
+        return
+    rule = f"cannot change from {before or 'none'} to {after or 'none'}. Use another id, or deregister the instance first"
+    raise invalid("metadata.environment", rule)
 
 
 def _is_equal(value: Any, text: str) -> bool:
@@ -267,6 +284,8 @@ class State:
                 _check_lease_value(body["lease_id"])
                 if previous and body["lease_id"] < previous["lease_id"]:
                     _check_lease(previous, body["lease_id"])
+            if previous:
+                _check_move(previous, fields)
             if previous and "permanent" in fields and _registration_of(previous) == fields:
                 return self.renew(*key), False
             expired = self._expired.pop(key, {})
@@ -329,6 +348,7 @@ class State:
             record = self._listed(key, lease_id)
             own = {field: record[field] for field in ("name", "id", "version", "interfaces", "metadata")}
             updated = {**record, **_validated(_merged(own, changes), self.ttl), "ttl": record["ttl"]}
+            _check_move(record, updated)
             if updated != record:
                 self._change("updated", updated)
                 # An instance that moves to another environment can become the leader there.
@@ -718,7 +738,7 @@ def _valid_metadata(value: Any) -> Record:
             raise invalid(f"metadata.{key}", "must be a string", metadata[key])
     if len(metadata.get("description", "")) > 500:
         raise invalid("metadata.description", "must have at most 500 characters")
-    if metadata.get("environment", "staging") not in ENVIRONMENTS:
+    if not is_environment(metadata.get("environment", "staging")):
         raise invalid("metadata.environment", environment_problem(metadata["environment"]), metadata["environment"])
     for key, pattern in (("dependencies", _NAME), ("tags", _TAG)):
         items = metadata.get(key, [])
