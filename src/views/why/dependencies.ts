@@ -200,7 +200,8 @@ function* findingServingRegion(
   for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
     const copied = catalog.service(service);
     for (const copy of copied?.headers() ?? []) {
-      const isUsed = !caller || isReached(copy.registration.metadata.environment, caller, !!copied?.sizeIn(caller));
+      const isUsed =
+        !caller || isReached(copy.registration.metadata.environment, caller, (step) => !!copied?.sizeIn(step));
       if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
       if (slice.isOver()) yield;
     }

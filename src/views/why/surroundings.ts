@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import { isReached } from '../../model/selector/reach.ts';
+import { isReachable, isReached } from '../../model/selector/reach.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { append } from '../verdict/calls.ts';
@@ -68,7 +68,7 @@ export async function findSurroundings(
   const isAffected = (failure: Loss) => {
     const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
     return (
-      (!other || isReached(own, other, !!catalog.service(nameOf(loss))?.sizeIn(other))) &&
+      (!other || isReached(own, other, (step) => !!catalog.service(nameOf(loss))?.sizeIn(step))) &&
       cameFirst(loss, failure) &&
       latestMsOf(failure) <= endMs
     );
@@ -101,7 +101,7 @@ function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonl
     nameOf(other) !== nameOf(loss) &&
     Math.abs(latestMsOf(other) - failedMs) <= windowMs &&
     isServing(other.event?.previous ?? null) &&
-    (!own || isReached(other.instance.registration.metadata.environment, own, false));
+    (!own || isReachable(other.instance.registration.metadata.environment, own));
   return isFailureKind(loss.kind) ? [...(yield* findingFirstOfEach(failures, isTogether)).values()] : [];
 }
 
