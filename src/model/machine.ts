@@ -6,6 +6,7 @@
 import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
 import type { Enrolment, EnrolmentRefusal, NodeOffer } from './access/node-invitations.ts';
+import type { EnvironmentRefusal } from './environment-refusals.ts';
 import type { NodeCrossing } from './access/node-limits.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
@@ -366,6 +367,7 @@ export type CommandRefusal = { readonly type: 'refused' } & (
   /** `datacenter` is present if the instance is a copy from another region. */
   | { readonly code: 'owned_by_source'; readonly details: { readonly source: string; readonly datacenter?: string } }
   | { readonly code: 'forbidden'; readonly details: Crossing }
+  | { readonly code: 'environment_refused'; readonly details: EnvironmentRefusal }
   | { readonly code: 'other_node'; readonly details: NodeCrossing }
   | { readonly code: 'too_few_instances'; readonly details: Shortfall; readonly decidedAtIndex?: number }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }

@@ -26,5 +26,5 @@ export function servedAs(name: string, environment: Environment | undefined): st
 /** Returns the mark of an instance. Any client can write metadata, so a value that is no mark never reaches a header. */
 export function markOf(metadata: Metadata): string | undefined {
   const mark = metadata[servedAsKey];
-  return typeof mark === 'string' && /^[a-z0-9-]{1,64}(\/[a-z]{1,16})?$/.test(mark) ? mark : undefined;
+  return typeof mark === 'string' && /^[a-z0-9-]{1,64}(\/[a-z0-9-]{1,63})?$/.test(mark) ? mark : undefined;
 }

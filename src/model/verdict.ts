@@ -3,6 +3,7 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { isFurther, isPreview } from './environment-names.ts';
 import { membersService } from './members-service.ts';
 import { standsForNodes } from './nodes/nodes.ts';
 import type { Unserved } from './overview.ts';
@@ -156,6 +157,7 @@ export interface SteadyFailure {
 export interface EnvironmentVerdict {
   /** A later release can add states. */
   readonly state: VerdictState;
+  /** It is never true for a preview, whatever its state is. */
   readonly needs_attention: boolean;
   /**
    * Instances without an environment count as production. Their verdict lacks the field if the service names no
@@ -211,6 +213,17 @@ export function verdictsOf({ others = [], ...first }: Verdict): readonly Environ
   return [first, ...others];
 }
 
+/** Works like `verdictsOf`, without the previews, which raise no alarm. */
+export function verdictsOutsidePreviews(verdict: Verdict): readonly EnvironmentVerdict[] {
+  return verdictsOf(verdict).filter(({ environment }) => !isPreview(environment));
+}
+
+/** Removes the previews from the other environments of a verdict. */
+export function withoutPreviews({ others = [], ...first }: Verdict): Verdict {
+  const kept = others.filter(({ environment }) => !isPreview(environment));
+  return kept.length > 0 ? { ...first, others: kept } : first;
+}
+
 /** Returns what callers report in all environments of a verdict. */
 export function failingCallsOf(verdict: Verdict | undefined): readonly FailingCalls[] {
   return verdict ? verdictsOf(verdict).flatMap((each) => each.failing_calls ?? []) : [];
@@ -230,15 +243,18 @@ export function verdictIn(verdict: Verdict, environment: string | undefined): Ve
 
 /**
  * Returns the verdict on a dependency as its dependent sees it. A dependent in several environments gets the view from
- * production, or else from the one that matters most. A dependent without an environment reaches all instances.
+ * production, or else from the one that matters most. A dependent without an environment reaches all instances outside
+ * the further environments.
  */
 export function verdictFor(dependent: Verdict | undefined, dependency: Verdict): Verdict {
-  const own = dependent ? verdictsOf(dependent).flatMap((each) => namedEnvironmentOf(each) ?? []) : [];
+  const judged = !dependent ? [] : isPreview(dependent.environment) ? [dependent] : verdictsOutsidePreviews(dependent);
+  const own = judged.flatMap((each) => namedEnvironmentOf(each) ?? []);
   const all = verdictsOf(dependency);
   const caller = own.includes('production') ? 'production' : own[0];
-  const chosen = caller ? verdictIn(dependency, caller) : (all.find(serves) ?? all[0]);
-  const others = all.filter(({ environment }) => environment !== chosen?.environment);
-  return chosen && others.length > 0 ? { ...chosen, others } : dependency;
+  const visible = all.filter(({ environment }) => !isFurther(environment));
+  const chosen: EnvironmentVerdict = caller ? verdictIn(dependency, caller) : (visible.find(serves) ?? visible[0] ?? notRunning);
+  const others = all.filter(({ environment }) => environment !== chosen.environment);
+  return others.length > 0 ? { ...chosen, others } : dependency;
 }
 
 /** Returns whether a caller finds an instance that works. A state of a later release counts if it needs no attention. */

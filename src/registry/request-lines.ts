@@ -167,6 +167,7 @@ function isComplete(result: CommandResult): boolean {
   if (result.type !== 'refused' || result.code === 'service_not_found') return true;
   if (result.code === 'owned_by_source') return areTexts([result.details?.source]);
   if (result.code === 'forbidden') return areTexts([result.details?.side]);
+  if (result.code === 'environment_refused') return areTexts([result.details?.cause]);
   if (result.code === 'other_node') return areTexts([result.details?.subject]);
   if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
   if (result.code === 'too_few_instances')

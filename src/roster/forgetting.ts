@@ -1,6 +1,9 @@
-/** Keeps the rosters within their limit of memory. */
+/** Keeps the rosters within their limits of memory and of number. */
 
+import { maxFurtherEnvironments } from '../model/environment-refusals.ts';
+import { isFurther } from '../model/environment-names.ts';
 import { type Sliced, slice, sorting } from '../base/slices.ts';
+import type { Environment } from '../model/records.ts';
 import { isFlapping } from './crash-loops.ts';
 import { maxDepartedBytes } from './footprint.ts';
 import { isGone, type Roster } from './roster.ts';
@@ -31,12 +34,33 @@ function* findingOldest(table: RosterTable): Sliced<Roster[]> {
     if (slice.isOver()) yield;
     for (const roster of rosters) {
       if (roster.countedBytes === 0) continue;
-      const latestMs = (roster.last ?? roster.vacancies.all().at(-1)?.of)?.atMs ?? 0;
-      dated.push({ roster, latestMs, name: `${roster.service} ${roster.environment}` });
+      dated.push({ roster, latestMs: latestMsOf(roster), name: `${roster.service} ${roster.environment}` });
     }
   }
   const sorted = yield* sorting(dated, (a, b) => a.latestMs - b.latestMs || (a.name < b.name ? -1 : 1));
   return sorted.map(({ roster }) => roster);
+}
+
+function latestMsOf(roster: Roster): number {
+  return (roster.last ?? roster.vacancies.all().at(-1)?.of)?.atMs ?? 0;
+}
+
+/**
+ * Returns the roster that must make room for that of an environment, if a service has reached its limit. It is the one of
+ * the separate environment that lost its last instance first.
+ */
+export function displacedBy(environment: Environment, rosters: readonly Roster[]): Roster | undefined {
+  if (rosters.length < maxFurtherEnvironments || !isFurther(environment)) return undefined;
+  if (rosters.some((each) => each.environment === environment)) return undefined;
+  const further = rosters.filter((each) => isFurther(each.environment));
+  if (further.length < maxFurtherEnvironments) return undefined;
+  return further
+    .filter(hasEnded)
+    .sort((a, b) => latestMsOf(a) - latestMsOf(b) || (a.environment < b.environment ? -1 : 1))[0];
+}
+
+function hasEnded({ serving, starters, vacancies, departed, notes }: Roster): boolean {
+  return serving + starters.size === 0 && vacancies.size === departed && notes.all().every(({ of }) => isGone(of));
 }
 
 function* forgettingDeparted(roster: Roster, keepsAlarm: boolean): Sliced<void> {

@@ -1,6 +1,6 @@
 /** The form of a roster in a snapshot. */
 
-import { environments } from '../model/environment-names.ts';
+import { isEnvironment } from '../model/environment-names.ts';
 import type { Environment } from '../model/records.ts';
 import { fates, vacancyKinds } from '../model/verdict.ts';
 import type { Series } from './crash-loops.ts';
@@ -94,7 +94,7 @@ export function parseRosterLine(text: string): RosterLine {
     const line: StoredRoster = JSON.parse(text);
     if (typeof line.service === 'string') service = line.service;
     const { environment, serving, servingSinceMs, last, surplus = [], relapses = [] } = line;
-    check(service !== undefined && environments.includes(environment), 'service or environment');
+    check(service !== undefined && isEnvironment(environment), 'service or environment');
     check([serving, servingSinceMs, ...surplus].every(isCount), 'count or time');
     check(relapses.every(isSeries), 'series of failures');
     return {

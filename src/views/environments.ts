@@ -1,11 +1,13 @@
+import { isPreview } from '../model/environment-names.ts';
 import type { EnvironmentCounts } from '../model/overview.ts';
+import type { Environment } from '../model/records.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import type { Vacancy } from '../roster/roster.ts';
-import { productionFirst } from './verdict/needs.ts';
+import { inReportOrder } from './verdict/needs.ts';
 
 /**
  * Returns the instance counts for each environment in which a service has instances, has lost instances, or is needed.
- * Production comes first.
+ * Production comes first. The counts describe a problem, so they omit the previews.
  * @param expired the failures whose instances are no longer listed
  */
 export function countsOfEnvironments(
@@ -13,15 +15,17 @@ export function countsOfEnvironments(
   expired: readonly Vacancy[],
   isNeededInProduction: boolean,
 ): readonly EnvironmentCounts[] {
-  const lost = { production: 0, staging: 0, development: 0 };
+  const lost = new Map<Environment, number>();
   for (const { of } of expired) {
     const { environment } = of;
-    if (environment !== undefined) lost[environment]++;
+    if (environment !== undefined) lost.set(environment, (lost.get(environment) ?? 0) + 1);
   }
-  return productionFirst.flatMap((environment) => {
-    const instances = service?.sizeIn(environment) ?? 0;
-    const isThere = instances + lost[environment] > 0 || (environment === 'production' && isNeededInProduction);
-    const instances_up = service?.countsIn(environment).up ?? 0;
-    return isThere ? { environment, instances, instances_up, instances_expired: lost[environment] } : [];
-  });
+  const present = new Set([...(service?.environments.filter((each) => !isPreview(each)) ?? []), ...lost.keys()]);
+  if (isNeededInProduction) present.add('production');
+  return inReportOrder(present).map((environment) => ({
+    environment,
+    instances: service?.sizeIn(environment) ?? 0,
+    instances_up: service?.countsIn(environment).up ?? 0,
+    instances_expired: lost.get(environment) ?? 0,
+  }));
 }

@@ -1,3 +1,4 @@
+import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice, sorting } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
@@ -63,7 +64,7 @@ export class FailedRegions {
 
   #add(instance: Instance, kind: FailureKind, failedMs: number): void {
     const { name, metadata } = instance.registration;
-    if (metadata.region === undefined) return;
+    if (metadata.region === undefined || isPreview(metadata.environment)) return;
     const failures = this.#failures.get(metadata.region) ?? {
       unhealthy: 0,
       expired: 0,

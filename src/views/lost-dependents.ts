@@ -1,3 +1,4 @@
+import { beyondPreviews } from './verdict/needs.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
@@ -20,7 +21,7 @@ export function* findingLostDependents(
   const lost = new Map<string, Set<string>>();
   for (const dependent of rosters.notableServices()) {
     if (slice.isOver()) yield;
-    if (catalog.has(dependent)) continue;
+    if (beyondPreviews(catalog.service(dependent))) continue;
     const [last] = rosters.of(dependent).flatMap((roster) => (roster.last && removalOf(roster.last, history)) ?? []);
     if (!last) continue;
     for (const name of last.instance.registration.metadata.dependencies ?? []) {

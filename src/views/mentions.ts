@@ -1,5 +1,6 @@
 /** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
+import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import { clashText } from '../model/consul/spellings.ts';
@@ -10,7 +11,7 @@ import { membersService } from '../model/members-service.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
 import type { Overview, ServiceNote } from '../model/overview.ts';
 import { assumedEnvironment } from '../model/records.ts';
-import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { type EnvironmentVerdict, servingText, type Verdict, verdictsOutsidePreviews } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
@@ -57,7 +58,7 @@ export class Mentions {
     rosters: readonly Roster[],
     findings: readonly CallFinding[] = [],
   ): Sliced<void> {
-    for (const verdict of verdictsOf(whole)) {
+    for (const verdict of verdictsOutsidePreviews(whole)) {
       const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
       const isMissed = vanished || (needs_attention && serving === 0);
       for (const group of vacancies)
@@ -80,7 +81,7 @@ export class Mentions {
 
   /** The services that are below their minimum come first. */
   *addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
-    for (const verdict of listed.declaresMinimum ? verdictsOf(whole) : []) {
+    for (const verdict of listed.declaresMinimum ? verdictsOutsidePreviews(whole) : []) {
       const { environment, serving, counting = serving, min_up = 0 } = verdict;
       const text = yield* describingMinimum(listed.name, listed, verdict, rosterIn(rosters, verdict));
       const key = `${counting < min_up ? 0 : 1} ${listed.name} ${environment}`;
@@ -98,7 +99,7 @@ export class Mentions {
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
     for (const { registration, maintenance } of listed.headers()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
-      if (isOwn) this.#drained.take({ registration: unpackRegistration(registration), maintenance });
+      if (isOwn && !isPreview(registration.metadata.environment)) this.#drained.take({ registration: unpackRegistration(registration), maintenance });
       if (slice.isOver()) yield;
     }
   }

@@ -1,3 +1,4 @@
+import { isPreview } from '../model/environment-names.ts';
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
@@ -5,7 +6,7 @@ import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
-import { countFailing, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { countFailing, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf, withoutPreviews } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
@@ -22,9 +23,9 @@ import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
-import { findingLastUpChange, findingUpHistory, removalOf } from './service-past.ts';
+import { findingLastUpChange, findingUpHistory, lastEventOf, removalOf } from './service-past.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
-import { examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
+import { beyondPreviews, examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
@@ -57,7 +58,7 @@ interface Candidate {
   readonly canBeCalled: boolean;
   /** Set if the service is down in production, but has usable instances in other environments. */
   readonly downIn: 'production' | undefined;
-  /** True if only staging or development needs attention. */
+  /** True if only environments other than production need attention. */
   readonly sparesProduction: boolean;
   readonly failures: RecentFailures;
   /** True if a dependency of the service has failed as well, and may be the cause. */
@@ -153,7 +154,7 @@ export function* makingOverview(
     let removalMs = Number.POSITIVE_INFINITY;
     for (const row of instances) {
       if (slice.isOver()) yield;
-      if (!standingOf(row).hasFailed) continue;
+      if (!standingOf(row).hasFailed || isPreview(row.registration.metadata.environment)) continue;
       const instance = instanceOf(row);
       ids.take(instance.registration.id);
       unhealthyMs = Math.min(unhealthyMs, failedMsOf(instance));
@@ -171,7 +172,7 @@ export function* makingOverview(
     let change: RegistryEvent | null = null;
     if (problem.kind === 'unserved' || problem.kind === 'below_minimum') {
       // The problem is dated to the latest change of the service.
-      [change = null] = history.ofService(problem.service);
+      change = lastEventOf(problem.service, history) ?? null;
     } else if (!canBeCalled && problem.kind !== 'flapping') {
       change = (yield* findingLastUpChange(problem.service, history, revision, downIn)) ?? last ?? null;
     }
@@ -263,7 +264,7 @@ function* servicesToCheck(
 /** Returns the services that depended on `service` until their own last instance expired. */
 function lostOf(catalog: ReadonlyCatalog, service: string, lost: LostDependents): readonly string[] {
   // Some of these services may have registered again between two slices.
-  return [...(lost.get(service) ?? [])].filter((name) => !catalog.has(name));
+  return [...(lost.get(service) ?? [])].filter((name) => !beyondPreviews(catalog.service(name)));
 }
 
 /** Returns some of the dependents of a service that has too many to list them all. */
@@ -276,10 +277,9 @@ function* findingDependents(catalog: ReadonlyCatalog, service: string): Sliced<r
 
 /** Returns the dependencies of a service. If it has no instance left, it returns those of its last instance. */
 function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: LocalEvents): readonly string[] {
-  const listed = catalog.service(service);
+  const listed = beyondPreviews(catalog.service(service));
   if (listed) return listed.node().dependencies;
-  const [last] = history.ofService(service);
-  return last?.instance.registration.metadata.dependencies ?? [];
+  return lastEventOf(service, history)?.instance.registration.metadata.dependencies ?? [];
 }
 
 /**
@@ -287,10 +287,8 @@ function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: Loca
  * no failure.
  */
 function isGone(catalog: ReadonlyCatalog, service: string, history: LocalEvents): boolean {
-  const listed = catalog.service(service);
-  if (listed) return listed.counts.up + listed.counts.unknown === 0;
-  const [last] = history.ofService(service);
-  return last !== undefined;
+  const counts = beyondPreviews(catalog.service(service))?.countsOutsidePreviews;
+  return counts ? counts.up + counts.unknown === 0 : lastEventOf(service, history) !== undefined;
 }
 
 /** Returns whether the verdict says that no local instance can respond. */
@@ -298,17 +296,18 @@ function isOut({ state }: EnvironmentVerdict): boolean {
   return state === 'down' || state === 'missing' || state === 'failed_over';
 }
 
-/** Describes the problem of a service whose verdict needs attention. */
+/** Describes the problem of a service whose verdict needs attention. The instances of previews are no part of it. */
 function candidateOf(
   catalog: ReadonlyCatalog,
   service: string,
-  verdict: Verdict,
+  whole: Verdict,
   failures: RecentFailures,
   lost: LostDependents,
   hasCause: boolean,
   history: LocalEvents,
 ): Candidate {
-  const listed = catalog.service(service);
+  const verdict = withoutPreviews(whole);
+  const listed = beyondPreviews(catalog.service(service));
   const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
   const { flapping, expired } = failures;
   const all = verdictsOf(verdict);
@@ -326,7 +325,7 @@ function candidateOf(
     : isDown || !isCalled
       ? 'down'
       : kindOf(listed, all, failures);
-  const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
+  const { up = 0, unhealthy = 0 } = listed?.countsOutsidePreviews ?? {};
   const affected: Partial<Record<ProblemKind, number>> = {
     expired: failures.expired.length,
     flapping: flapping.size,
@@ -336,7 +335,7 @@ function candidateOf(
     service,
     kind,
     verdict,
-    instances: listed?.size ?? 0,
+    instances: listed?.sizeOutsidePreviews ?? 0,
     instances_up: up,
     instances_expired: expired.length,
     environments,
@@ -372,7 +371,7 @@ function kindOf(
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
   const flappingNow = [...flapping].filter((id) => service.find(id)?.status === 'unhealthy');
   const hasFailed = verdicts.some((each) => each.state === 'degraded' || isOut(each));
-  if (hasFailed && service.counts.unhealthy > flappingNow.length) return 'unhealthy';
+  if (hasFailed && service.countsOutsidePreviews.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
   if (flapping.size > 0) return 'flapping';
   if (hasFailed) return 'unhealthy';
@@ -392,7 +391,7 @@ function hasLost({ expired, flapping }: RecentFailures): boolean {
 /**
  * Orders problems by severity: first outages that break other services, then services that are down or almost down,
  * then services with too few instances. The root cause comes before the services that it took down, even if it has
- * fewer dependents. Failures that affect only staging and development come after these.
+ * fewer dependents. Failures that spare production come after these.
  */
 function isWorse(one: Candidate, other: Candidate): boolean {
   const difference =
@@ -425,8 +424,8 @@ function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf 
 function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDependents, history: LocalEvents) {
   const { summary, canBeCalled, downIn, failures } = candidate;
   const { service: name, kind } = summary;
-  const service = catalog.service(name);
-  const [last] = service ? [] : history.ofService(name);
+  const service = beyondPreviews(catalog.service(name));
+  const last = service ? undefined : lastEventOf(name, history);
   const { id = '', version = '' } = last?.instance.registration ?? {};
   const label = last && instanceLabel(last.instance.registration);
   const { expired, flapping } = failures;

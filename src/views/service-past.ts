@@ -1,12 +1,12 @@
 /** What the history adds to a problem of the overview: how the number of serving instances has changed. */
 
+import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { InstanceHeader } from '../model/instance-header.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
-import { isInEnvironment } from '../model/selector/selector.ts';
 import { isServing } from '../model/traffic.ts';
 import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
@@ -16,10 +16,23 @@ import { isLost } from '../roster/roster.ts';
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;
 
+/** `lastEventOf` cannot pause, so it gives up after this many events of previews. */
+const maxSkippedEvents = 1_000;
+
 /** Returns the crash or the expiry of an instance with its whole record, if the history still has that event in memory. */
 export function removalOf(seen: InstanceObservation, history: LocalEvents): RegistryEvent | null {
   const isKnown = seen.revision > history.startRevision && seen.revision <= history.lastRevision;
   return isLost(seen) && isKnown ? history.localAt(seen.revision) : null;
+}
+
+/** Returns the latest event of a service outside the previews, among the events that are in memory. */
+export function lastEventOf(service: string, history: LocalEvents): RegistryEvent | undefined {
+  let left = maxSkippedEvents;
+  for (const event of history.ofService(service)) {
+    if (!isPreview(eventHeaderOf(event).instance.registration.metadata.environment)) return event;
+    if (--left === 0) break;
+  }
+  return undefined;
 }
 
 /**
@@ -65,10 +78,11 @@ export function* findingUpHistory(
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
 }
 
-/** @param environment if given, only instances in this environment count */
+/** @param environment if given, only instances in this environment count, and otherwise all outside the previews */
 function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
   const { instance, previous } = eventHeaderOf(event);
+  const counts = (own: Environment | undefined): boolean => (environment ? own === environment : !isPreview(own));
   const serves = (each: InstanceHeader | null): boolean =>
-    !!each && isServing(each) && isInEnvironment(each.registration.metadata, environment);
+    !!each && isServing(each) && counts(each.registration.metadata.environment);
   return Number(!isRemoval(event) && serves(instance)) - Number(serves(previous));
 }

@@ -1,5 +1,6 @@
 /** Finds the instances that fell silent together, so that the reports can name their one cause. */
 
+import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import { leadingNames } from '../base/top-n.ts';
 import { type ClusterEvent, lastingSilenceIn } from '../model/causes/cluster-events.ts';
@@ -47,7 +48,8 @@ function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance
   const failed: Instance[] = [];
   for (const name of new Set([...Array.from(catalog.unhealthy, (each) => each.name), ...rosters.notableServices()])) {
     const service = catalog.service(name);
-    const ids = [...(service ? (yield* tallying(service)).values() : [])].flatMap(({ unhealthy }) => unhealthy);
+    const tallies = service ? [...(yield* tallying(service))] : [];
+    const ids = tallies.flatMap(([environment, { unhealthy }]) => (isPreview(environment) ? [] : unhealthy));
     const expired = recentFailuresIn(rosters.of(name)).expired.filter(({ of }) => of.fate === 'expired');
     for (const each of [...ids, ...expired]) {
       if (slice.isOver()) yield;

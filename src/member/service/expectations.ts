@@ -1,5 +1,7 @@
 /** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
 
+import { isPreview } from '../../model/environment-names.ts';
+import { coversEnvironment } from '../../model/access/environments.ts';
 import { nearestName } from '../../base/text/nearest-name.ts';
 import { outsideNode } from '../../model/access/node-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -38,7 +40,7 @@ export async function setExpectation(
 
 function checkRight({ name, environment }: ExpectCommand, { environments, onNode }: ServedOptions): void {
   if (onNode?.isOfToken) throw outsideNode(onNode, { subject: 'node', node: null });
-  if (!environments || environments.includes(environment)) return;
+  if (!environments || coversEnvironment(environments, environment)) return;
   const message = `This token may change ${name} only in ${environments.join(' or ') || 'no environment'}. Name that environment, or use a token for ${environment}.`;
   throw new RegistryError('forbidden', message, { field: 'environment' });
 }
@@ -48,6 +50,10 @@ function checkService({ name, environment }: ExpectCommand, state: RegistryState
   if (standsForNodes(name)) {
     const message = `${name} stands for the nodes, which have no expected number. See "chora-manifest nodes --help" to remove a node.`;
     throw new RegistryError('validation_error', message, { field: 'name' });
+  }
+  if (isPreview(environment)) {
+    const message = `${environment} is a preview, which has no expected number and raises no alarm. It ends with its last instance.`;
+    throw new RegistryError('validation_error', message, { field: 'environment' });
   }
   const known = knownEnvironmentsOf(name, state);
   if (known.has(environment)) return;

@@ -1,3 +1,4 @@
+import { matchesEnvironment } from '../environment-names.ts';
 import { RegistryError } from '../errors.ts';
 import type { RegistrationHeader } from '../instance-header.ts';
 import type { InstanceKey } from '../service.ts';
@@ -12,9 +13,16 @@ export interface Crossing {
 
 type Placed = Pick<RegistrationHeader, 'metadata'>;
 
-/** An instance without an environment is outside every list. */
-export function isWithin(environments: readonly string[], { metadata: { environment } }: Placed): boolean {
-  return environment !== undefined && environments.includes(environment);
+/**
+ * Returns whether the environments of a token cover an environment. Whatever has no environment is outside every list.
+ * @param environments names, or patterns such as `pr-*-on-staging`
+ */
+export function coversEnvironment(environments: readonly string[], environment: string | undefined): boolean {
+  return environment !== undefined && environments.some((pattern) => matchesEnvironment(pattern, environment));
+}
+
+export function isWithin(environments: readonly string[], { metadata }: Placed): boolean {
+  return coversEnvironment(environments, metadata.environment);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The commands of the replicated log for sources, and their results. All of them need feature level 9. */
 
 import type { Crossing } from '../access/environments.ts';
+import type { EnvironmentRefusal } from '../environment-refusals.ts';
 import type { Registration, Status } from '../records.ts';
 import type { InstanceKey } from '../service.ts';
 import { countItems, type ItemList, type Omissions, type SourceRecord, type SourceTimes } from './sources.ts';
@@ -69,6 +70,7 @@ export type RefusedItem = InstanceKey &
   (
     | { readonly cause: 'other-owner'; readonly owner: string | null }
     | { readonly cause: 'outside'; readonly crossing: Crossing }
+    | EnvironmentRefusal
     | { readonly cause: Excess['cause']; readonly unit: Excess['unit'] }
   );
 

@@ -1,5 +1,6 @@
 /** The messages for what the state machine refuses because of a source. */
 
+import { environmentRefusalError } from '../environment-refusals.ts';
 import { outsideEnvironments } from '../access/environments.ts';
 import { invalidField, RegistryError } from '../errors.ts';
 import type { InstanceKey } from '../service.ts';
@@ -98,6 +99,9 @@ export function refusedItemError(item: RefusedItem, environments: readonly strin
           );
     case 'outside':
       return outsideEnvironments(item, item.crossing, environments);
+    case 'other-environment':
+    case 'too-many-environments':
+      return environmentRefusalError(item);
     default:
       return new RegistryError('rate_limit_exceeded', excessText(item));
   }

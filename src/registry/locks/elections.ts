@@ -7,7 +7,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
-import { environments } from '../../model/environment-names.ts';
+import { standardEnvironments } from '../../model/environment-names.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
 import type { ChangeType, Environment } from '../../model/records.ts';
@@ -173,9 +173,15 @@ export class Elections {
 
   /** Returns the handovers that wait for a former leader with this id. */
   handoversOf({ name, id }: InstanceKey): Handover[] {
-    return keysOf(name)
+    return this.#vacantKeysOf(name)
       .flatMap((key) => this.#vacancies.get(key)?.handover ?? [])
       .filter((each) => each.id === id);
+  }
+
+  /** One lease can have handovers in two groups. The order decides which one it confirms, so all releases must agree on it. */
+  #vacantKeysOf(name: string): readonly string[] {
+    const standard = [undefined, ...standardEnvironments].map((environment) => groupKey(name, environment));
+    return [...new Set([...standard, ...this.#vacancies.keysOf(name).sort()])];
   }
 
   #leaderNamedBy({ name, id, leaderToken }: ResignCommand): Instance | undefined {
@@ -188,7 +194,7 @@ export class Elections {
     // A lease that still exists can begin another term, which a late copy of this command must not end.
     const isLeaseInUse = leaseId !== undefined && this.#catalog.find(name, id)?.leaseId === leaseId;
     if (!stopped || isLeaseInUse) return undefined;
-    return keysOf(name).find((key) => {
+    return this.#vacantKeysOf(name).find((key) => {
       const handover = this.#vacancies.get(key)?.handover;
       return handover?.id === id && (handover.token === leaderToken || handover.leaseId === leaseId);
     });
@@ -428,11 +434,6 @@ function groupKey(name: string, environment: string | undefined): string {
 
 function nameIn(key: string): string {
   return key.slice(0, key.lastIndexOf(' '));
-}
-
-/** Returns the keys of all groups that a service can have. */
-function keysOf(name: string): readonly string[] {
-  return [undefined, ...environments].map((environment) => groupKey(name, environment));
 }
 
 /**

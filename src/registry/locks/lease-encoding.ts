@@ -1,6 +1,6 @@
 /** Converts claims and sessions to and from the forms in which the log and the snapshots store them, and validates them. */
 
-import { environments } from '../../model/environment-names.ts';
+import { isEnvironment } from '../../model/environment-names.ts';
 import { checkSession, type SessionRequest } from '../../model/keys/sessions.ts';
 import type { ClaimLockCommand, ClaimName } from '../../model/leases/lease-commands.ts';
 import { claimTtl, type LockKey, maxOwnerCharacters } from '../../model/locks/locks.ts';
@@ -38,7 +38,7 @@ export function sessionFromWire(wire: WireSession): SessionRequest {
 
 export function checkLock({ name, environment }: LockKey): void {
   serviceName.parse(name);
-  if (environment !== undefined && !environments.includes(environment)) throw new Error('Its environment is unknown.');
+  if (environment !== undefined && !isEnvironment(environment)) throw new Error('Its environment is unknown.');
 }
 
 export function checkClaimName({ name, claimId }: ClaimName): void {

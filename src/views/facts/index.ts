@@ -3,6 +3,7 @@
  * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
  */
 
+import { isPreview } from '../../model/environment-names.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
@@ -58,6 +59,8 @@ export class Facts {
     const known = events ?? (yield* this.#readingEvents(service));
     const all: FoundFact[] = [];
     for (const [at, each] of verdictsOf(verdict).entries()) {
+      // A service can have a hundred previews, and none of them explains its alarm.
+      if (verdict.needs_attention && isPreview(each.environment)) continue;
       const own = yield* this.#listingIn(yield* this.#preparing(service, each, known));
       const where = each.environment ? `In ${each.environment}` : 'Without an environment';
       const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);

@@ -1,5 +1,6 @@
 /** Finds the environments in which other services need a service. */
 
+import { isPreview } from '../../model/environment-names.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Environment } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -9,6 +10,23 @@ import type { ListedService } from '../../registry/catalog/listed-service.ts';
 export type Environments = Set<Environment | undefined>;
 
 export const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
+
+/** Sorts environments as reports list them: the standard ones, the separate ones, no environment, and then the previews. */
+export function inReportOrder<Key extends Environment | undefined>(environments: Iterable<Key>): Key[] {
+  const rankOf = (each: Environment | undefined): number => {
+    if (each === undefined) return 4;
+    return productionFirst.includes(each) ? productionFirst.indexOf(each) : isPreview(each) ? 5 : 3;
+  };
+  // `sort` would put `undefined` last without asking.
+  return Array.from(environments, (key) => ({ key, rank: rankOf(key) }))
+    .sort((one, other) => one.rank - other.rank || (String(one.key) < String(other.key) ? -1 : 1))
+    .map(({ key }) => key);
+}
+
+/** Returns a service unless it runs only in previews. For alarms, such a service counts as not listed. */
+export function beyondPreviews(service: ListedService | undefined): ListedService | undefined {
+  return service?.sizeOutsidePreviews ? service : undefined;
+}
 
 /**
  * At most this many missing services are examined, and the rest are only counted. A few hundred registrations can name
@@ -26,7 +44,7 @@ export function* examinedMissing(catalog: ReadonlyCatalog): Iterable<string> {
   }
 }
 
-/** Returns the environments of the listed instances that depend on a service. */
+/** Returns the environments of the listed instances that depend on a service. What a preview lacks raises no alarm. */
 export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
   const needs: Environments = new Set();
   const known = catalog.dependents.of(name);
@@ -40,6 +58,7 @@ export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<En
     if (known && environments.length === 1) needs.add(environments[0]);
     else if (known || dependent.node().dependencies.includes(name)) yield* addingNeedsOf(dependent, name, needs);
   }
+  for (const each of needs) if (isPreview(each)) needs.delete(each);
   return needs;
 }
 
@@ -72,12 +91,12 @@ function* addingNeedsOf(dependent: ListedService, name: string, needs: Environme
 }
 
 function environmentsOf(service: ListedService): readonly (Environment | undefined)[] {
-  const named = productionFirst.filter((each) => service.sizeIn(each) > 0);
+  const named = service.environments;
   const withoutOne = service.size - named.reduce((sum, each) => sum + service.sizeIn(each), 0);
   return withoutOne > 0 ? [...named, undefined] : named;
 }
 
-/** Returns whether all instances are in staging or development. */
+/** Returns whether all instances name an environment, and none names production. */
 export function isOutsideProduction(service: ListedService): boolean {
-  return service.sizeIn('staging') + service.sizeIn('development') === service.size;
+  return environmentsOf(service).every((each) => each !== undefined && each !== 'production');
 }

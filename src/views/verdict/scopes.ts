@@ -1,8 +1,9 @@
 /** Divides the instances of a service into the groups that get one verdict each. */
 
+import { isPreview, standardEnvironments } from '../../model/environment-names.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import type { EnvironmentVerdict } from '../../model/verdict.ts';
-import { type Environments, productionFirst } from './needs.ts';
+import { type Environments, inReportOrder } from './needs.ts';
 import type { Tallies, Tally } from './tally.ts';
 
 export interface Scope {
@@ -13,10 +14,8 @@ export interface Scope {
   readonly fields: Pick<EnvironmentVerdict, 'environment' | 'environment_assumed'>;
 }
 
-const keys = [...productionFirst, undefined];
-
 /** Most services have one environment, and the overview asks for thousands of them. */
-const onlyScopes = new Map(keys.map((key) => [key, divided(new Set([key]), new Map())]));
+const onlyScopes = new Map<Environment | undefined, readonly Scope[]>([...standardEnvironments, undefined].map((key) => [key, divided(new Set([key]), new Map())]));
 
 /**
  * Instances without an environment share the verdict of production. They get their own while other listed instances name
@@ -33,10 +32,12 @@ function divided(present: Environments, tallies: Tallies): readonly Scope[] {
   const shared = tallies.has(undefined) || !present.has(assumedEnvironment) ? undefined : assumedEnvironment;
   const keyOf = (each: Environment | undefined) =>
     !isSplit && (each ?? assumedEnvironment) === assumedEnvironment ? shared : each;
+  const keys = inReportOrder(present);
+  const isAlone = keys.filter((key) => !isPreview(key)).length === 1;
   const withoutName: Scope['fields'] =
-    isSplit || present.size === 1 ? {} : { environment: assumedEnvironment, environment_assumed: true };
+    isSplit || isAlone ? {} : { environment: assumedEnvironment, environment_assumed: true };
   return keys
-    .filter((key) => present.has(key) && keyOf(key) === key)
+    .filter((key) => keyOf(key) === key)
     .sort((one, other) => Number(!isSplit && other === shared) - Number(!isSplit && one === shared))
     .map((key) => ({ key, covers: (each) => keyOf(each) === key, fields: key ? { environment: key } : withoutName }));
 }

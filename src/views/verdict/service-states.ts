@@ -1,15 +1,18 @@
-/** Collects the verdict and the counts of every service in each environment, and the state of every node, for the metrics. */
+/**
+ * Collects the verdict and the counts of every service in each environment, and the state of every node, for the metrics.
+ * A preview has no series, because each pull request would add new ones.
+ */
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
-import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf } from '../../model/verdict.ts';
+import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf, verdictsOutsidePreviews } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
-import { examinedMissing } from './needs.ts';
+import { beyondPreviews, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
 
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
@@ -26,10 +29,10 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     if (seen.has(service) || standsForNodes(service)) continue;
     seen.add(service);
     const verdict = yield* verdicts.judging(service);
-    const listed = catalog.service(service);
+    const listed = beyondPreviews(catalog.service(service));
     if (!listed && verdict.state === 'stopped' && !verdictsOf(verdict).some(({ vanished }) => vanished)) continue;
     const tallies = listed && (yield* tallying(listed));
-    const all = verdictsOf(verdict);
+    const all = verdictsOutsidePreviews(verdict);
     for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {
       const own = all.filter((each) => (each.environment ?? assumedEnvironment) === environment);
       services.push(stateIn(service, environment, own, tallies));

@@ -77,10 +77,10 @@ export function emptyTally(): Tally {
  */
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
-  const largest = Math.max(service.sizeIn('production'), service.sizeIn('staging'), service.sizeIn('development'));
   if (service.hasCandidates || service.draining > 0) return false;
   if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
-  if (counts.up < size || (largest > 0 && largest < size)) return false;
+  const [first] = service.environments;
+  if (counts.up < size || (first && service.sizeIn(first) < size)) return false;
   for (const instance of service.headers()) return isReturnedEverywhere(instance, size);
   return false;
 }

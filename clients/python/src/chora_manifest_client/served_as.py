@@ -15,7 +15,7 @@ SERVICE_HEADER = "manifest-service"
 REFUSAL_STATUS = 421
 REFUSAL_HEADER = "manifest-refused"
 
-_MARK = re.compile(r"[a-z0-9-]{1,64}(/[a-z]{1,16})?")
+_MARK = re.compile(r"[a-z0-9-]{1,64}(/[a-z0-9-]{1,63})?")
 
 
 def served_as(name: str, environment: Optional[str]) -> str:

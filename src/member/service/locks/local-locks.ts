@@ -1,3 +1,4 @@
+import { coversEnvironment } from '../../../model/access/environments.ts';
 import { refusalOutsideNode } from '../../../model/access/node-limits.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { ClaimName } from '../../../model/leases/lease-commands.ts';
@@ -198,7 +199,7 @@ function memoryOfListed({ holder, next }: LockRecord): number {
 
 /** A lock without an environment is outside every list, as an instance is. */
 function requireWithin(lock: LockKey, { environments }: ServedOptions): void {
-  if (!environments || environments.includes(lock.environment ?? '')) return;
+  if (!environments || coversEnvironment(environments, lock.environment)) return;
   const allowed = environments.join(' or ') || 'no environment';
   const message = `This token may use only locks in ${allowed}, and not ${describe(lock)}. Set environment to ${allowed}, or use another token.`;
   throw new RegistryError('forbidden', message, { field: 'environment' });

@@ -1,12 +1,13 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../history/call-report-store.ts';
-import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
+import { crossingOf, outsideEnvironments, coversEnvironment } from '../../../model/access/environments.ts';
 import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
 import type { CallingService, InstanceCalls } from '../../../model/causes/call-reports.ts';
-import { environments as allEnvironments } from '../../../model/environment-names.ts';
+import { isPreview } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { unpackRegistration } from '../../../model/instance-header.ts';
+import type { Environment } from '../../../model/records.ts';
 import { isReached } from '../../../model/selector/reach.ts';
 import type { InstanceKey, ServedOptions } from '../../../model/service.ts';
 import { parseCallReport } from '../../../model/validation/call-report-request.ts';
@@ -39,7 +40,7 @@ function copyOf(address = ''): string {
 }
 
 function checkCaller({ catalog }: State, caller: CallingService, { environments, onNode }: ServedOptions): void {
-  if (environments && !environments.includes(caller.environment ?? '')) {
+  if (environments && !coversEnvironment(environments, caller.environment)) {
     const message = `This token may report only for callers in ${environments.join(' or ')}. Set the environment of the caller, or use another token.`;
     throw new RegistryError('forbidden', message, { field: 'caller.environment' });
   }
@@ -51,19 +52,22 @@ function checkCaller({ catalog }: State, caller: CallingService, { environments,
   if (refusal) throw refusal;
 }
 
-/** Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. */
-function reachedInstance(
-  state: State,
-  { environment }: CallingService,
-  { name, id }: InstanceCalls,
-): InstanceKey | undefined {
+/**
+ * Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. Calls
+ * between a preview and the outside do not count, because a broken preview must raise no alarm about other environments.
+ */
+function reachedInstance(state: State, caller: CallingService, { name, id }: InstanceCalls): InstanceKey | undefined {
   const service = state.catalog.service(name);
   const listed = service?.headerOf(id)?.registration;
   const tombstone = listed ? undefined : state.tombstone(name, id);
-  if (environment === undefined) return listed ?? tombstone;
-  const hasOwn = Boolean(service?.sizeIn(environment));
   const placed = listed ?? tombstone?.drain ?? tombstone?.kept;
-  if (placed) return isReached(placed.metadata.environment, environment, hasOwn) ? (listed ?? tombstone) : undefined;
+  const { environment } = caller;
+  const own = state.catalog.headerOf(caller.name, caller.id)?.registration.metadata.environment;
+  const ends = [own ?? environment, placed?.metadata.environment];
+  if (ends.some(isPreview) && ends[0] !== ends[1]) return undefined;
+  if (environment === undefined) return listed ?? tombstone;
+  const runsIn = (step: Environment): boolean => Boolean(service?.sizeIn(step));
+  if (placed) return isReached(placed.metadata.environment, environment, runsIn) ? (listed ?? tombstone) : undefined;
   // Most tombstones have no environment. They count only if the service runs in no other environment.
-  return allEnvironments.some((other) => other !== environment && service?.sizeIn(other)) ? undefined : tombstone;
+  return service?.environments.some((other) => other !== environment && !isPreview(other)) ? undefined : tombstone;
 }

@@ -1,3 +1,4 @@
+import { environmentRefusalError } from '../../../model/environment-refusals.ts';
 import { type NodeLimited, outsideNode } from '../../../model/access/node-limits.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { CommandResult } from '../../../model/machine.ts';
@@ -24,10 +25,10 @@ export interface WriteParts {
   readonly quotas: Pick<Quotas, 'limit' | 'leaseBytes'>;
 }
 
-/** `Writes` turns a refusal because of the caller's node into an error, so its users never get that result. */
+/** `Writes` turns a refusal because of the caller's node or of a further environment into an error, so its users never get those. */
 export type ResultOf<Type extends CommandResult['type']> = Exclude<
   Extract<CommandResult, { readonly type: Type }>,
-  { readonly code: 'other_node' }
+  { readonly code: 'other_node' | 'environment_refused' }
 >;
 
 /** Every write that a caller asks of this member takes this path into the log. */
@@ -77,6 +78,7 @@ export class Writes {
       requestIdOnNode(requestId, options),
     );
     if (result.type === 'refused' && result.code === 'other_node') throw outsideNode(options.onNode, result.details);
+    if (result.type === 'refused' && result.code === 'environment_refused') throw environmentRefusalError(result.details);
     if (types.includes(result.type as Type)) return result as ResultOf<Type>;
     throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
   }

@@ -1,3 +1,4 @@
+import { coversEnvironment } from '../../../model/access/environments.ts';
 import { type IdentityRecord, matchesPattern } from '../../../model/tokens.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
@@ -30,6 +31,6 @@ export function obstacleFor(
     write.some((each) => matchesPattern(each, name)),
   );
   if (grants.length === 0) return 'service';
-  const isAllowed = grants.some(({ environments }) => environments?.some((each) => each === environment) ?? true);
+  const isAllowed = grants.some(({ environments }) => !environments || coversEnvironment(environments, environment));
   return isAllowed ? null : 'environment';
 }
