@@ -207,7 +207,7 @@ test("Consul's clients can register thresholds during an upgrade, and the thresh
   await cluster.sameState();
 });
 
-test('0.5.0 gets the long names from the clients, and its instance in "prod" moves only when it registers again', async () => {
+test('0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade', async () => {
   const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve));
@@ -232,13 +232,13 @@ client.register("web", "1.0.0", {"CLI": "web"}, metadata={"environment": "dev"},
 assert len(client.get_instances("web", environment="DEV")) == 1`;
   await runPython(['-c', script, url], { PYTHONPATH: 'clients/python/src' });
 
-  const stored = await contentOf(url);
+  expect(await count('services?service=ledger&environment=production')).toBe(0);
   await cluster.kill(0, 'SIGTERM');
   cluster.startMember(0);
   await cluster.ready();
-  expect(await contentOf(url)).toEqual(stored);
+  await expect.poll(() => count('services?service=ledger&environment=prod')).toBe(1);
   expect(await count('health/service/ledger?tag=prod')).toBe(1);
-  expect(await count('services?service=ledger&environment=prod')).toBe(0);
+  expect(await count('services?service=web&environment=prod')).toBe(1);
   await register();
-  expect(await count('services?service=ledger&environment=prod')).toBe(1);
+  expect(await count('services?service=ledger')).toBe(1);
 });

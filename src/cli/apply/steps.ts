@@ -4,6 +4,7 @@
  * take effect gets a warning.
  */
 
+import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { printable } from '../../base/text/printable.ts';
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
@@ -57,7 +58,7 @@ export async function nativeSteps(
   return entries.map((entry) => {
     const { name, id, metadata } = entry.complete;
     const before = listed.get(keyOf(entry.complete));
-    const warnings = [isDryRun && minUpProblem(metadata), ...warningsOf(entry, before, remaining.get(name) ?? [])];
+    const warnings = [isDryRun && minUpProblem(metadata), ignoredEnvironmentWarning(metadata, 'metadata.environment'), ...warningsOf(entry, before, remaining.get(name) ?? [])];
     return {
       name,
       id,

@@ -1,35 +1,38 @@
+import { standardEnvironments } from '../../model/environment-names.ts';
+import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../model/misleading-tags.ts';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
+import type { Environment } from '../../model/records.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 
-const services = z.record(z.string(), z.unknown());
+const services = z.record(z.string(), z.array(z.string()).nullable());
 const instances = z.array(
   z.object({ ServiceMeta: z.record(z.string(), z.string()), ServiceTags: z.array(z.string()) }),
 );
+
+type Listed = z.infer<typeof instances>[number];
 
 /** A warning names at most this many services. */
 const maxNamed = 10;
 
 /**
- * Returns a warning for each mistake in the `Meta` of services, because Consul's API cannot warn when they register.
+ * Returns a warning for each mistake in the `Meta` and the tags of services, because Consul's API cannot warn when they register.
  * @param limitMs no further service is read after this time
  */
 export async function metaChecks(api: ConsulApi, limitMs: number): Promise<readonly DoctorCheck[]> {
   const untilMs = performance.now() + limitMs;
-  const query = `?consistent&filter=${encodeURIComponent('ServiceMeta is not empty')}`;
-  // A gateway does not serve Consul's API, and the other checks report a member that does not respond.
-  const listed = readBody(await api.attempt({ method: 'GET', path: `/v1/catalog/services${query}` }), services);
+  const names = await servicesToCheck(api);
   const having = new Map<string, Set<string>>();
   const unfinished: string[] = [];
   try {
-    for (const name of Object.keys(listed ?? {})) {
+    for (const name of names) {
       if (performance.now() > untilMs) throw new Error('There are too many for this --timeout.');
-      const found = await api.read(`/v1/catalog/service/${encodeURIComponent(name)}${query}`, instances);
-      for (const problem of found?.flatMap(problemsOf) ?? [])
+      const found = await api.read(`/v1/catalog/service/${encodeURIComponent(name)}?consistent`, instances);
+      for (const problem of [...(found?.flatMap(problemsOf) ?? []), ...problemsOfTags(found ?? [])])
         having.set(problem, (having.get(problem) ?? new Set<string>()).add(name));
     }
   } catch (error) {
@@ -42,10 +45,35 @@ export async function metaChecks(api: ConsulApi, limitMs: number): Promise<reado
   return [...texts, ...unfinished].map((text) => ({ check: 'meta', result: 'warning', details: printable(text) }));
 }
 
-function problemsOf({ ServiceMeta: meta, ServiceTags: tags }: z.infer<typeof instances>[number]): readonly string[] {
-  // Consul's API shows the stored environment as a tag. An earlier release stored none for a name such as `qa`.
+/** Returns the services that have any `Meta`, or a tag that is the name of an environment. */
+async function servicesToCheck(api: ConsulApi): Promise<readonly string[]> {
+  const list = async (filter: string) => {
+    const path = `/v1/catalog/services?consistent&filter=${encodeURIComponent(filter)}`;
+    // A gateway does not serve Consul's API, and the other checks report a member that does not respond.
+    return Object.entries(readBody(await api.attempt({ method: 'GET', path }), services) ?? {});
+  };
+  const [withMeta, withoutMeta] = await Promise.all([list('ServiceMeta is not empty'), list('ServiceMeta is empty')]);
+  const tagged = withoutMeta.filter(([, tags]) => tags?.some(environmentOfTag));
+  return [...new Set([...withMeta, ...tagged].map(([name]) => name))].sort();
+}
+
+/** Consul's API shows the stored environment as a tag. An earlier release stored none for a name such as `qa`. */
+function storedEnvironmentOf({ ServiceMeta, ServiceTags }: Listed): Environment | undefined {
+  const environment = environmentIn(ServiceMeta);
+  return environment && ServiceTags.includes(environment) ? environment : undefined;
+}
+
+function problemsOfTags(listed: readonly Listed[]): readonly string[] {
+  const tagged = listed.map(
+    (each): Tagged => ({ environment: storedEnvironmentOf(each), tags: each.ServiceTags.map((tag) => tag.toLowerCase()) }),
+  );
+  return [...tagged.flatMap(tagProblems), ...standardEnvironments.flatMap((each) => shortTagProblem(each, tagged) ?? [])];
+}
+
+function problemsOf(listed: Listed): readonly string[] {
+  const meta = listed.ServiceMeta;
   const environment = environmentIn(meta);
-  if (environment === undefined || tags.includes(environment)) return metaProblems(meta);
+  if (environment === storedEnvironmentOf(listed)) return metaProblems(meta);
   const outdated = `The environment ${JSON.stringify(meta.environment)} means ${environment} only after the instance has registered again. Until then, it has no environment.`;
   return [outdated, ...metaProblems(meta)];
 }

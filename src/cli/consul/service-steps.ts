@@ -1,3 +1,4 @@
+import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { z } from 'zod';
 import { printable } from '../../base/text/printable.ts';
 import type { ManifestClient } from '../../client/index.ts';
@@ -83,7 +84,8 @@ export async function consulSteps(
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
     const predict = (): StepOutcome => (isNew ? { result: 'created' } : predicted(changed, differences));
-    const warning = printable([...metaProblems(service.definition.meta), ...warnings].filter(Boolean).join(' '));
+    const ignored = ignoredEnvironmentWarning(service.body.metadata, 'the environment in meta');
+    const warning = printable([...metaProblems(service.definition.meta), ignored, ...warnings].filter(Boolean).join(' '));
     return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
 }

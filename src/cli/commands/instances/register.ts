@@ -1,3 +1,4 @@
+import { ignoredEnvironmentWarning } from '../../options/ignored-environment.ts';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../../base/text/error-text.ts';
@@ -203,6 +204,8 @@ async function register(
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
   const registration = recordFrom(name, flags, io) as unknown as RegistrationBody;
   const stopSignal = parseStopSignal(flags);
+  const warning = ignoredEnvironmentWarning(registration.metadata, '--environment');
+  if (warning) io.writeError(`warning: ${warning}\n`);
   if (flags.keepAlive) {
     // This process cannot know when the service has stopped leading, so it must not confirm that to the next leader.
     const kept = registration.candidate ? { ...registration, confirms_handover: false } : registration;
