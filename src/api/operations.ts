@@ -30,6 +30,7 @@ import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { reportCalls } from './access/call-reports.ts';
 import { nameIn } from './access/grants.ts';
+import { reworded } from './access/hidden-instances.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import {
   checkListing,
@@ -127,8 +128,17 @@ const ofLock = <Out>(run: Work<unknown, Out>['run'], inItsLane = write): Operati
 });
 
 /** Defines a write to a source, for which the caller needs the right for the source's name. */
-const ofSource = <Out>(run: Work<unknown, Out>['run']): Operation<unknown, Out> => ({
-  ...write((services, input: unknown, options, caller) => run(services, input, withinRights(options, caller), caller)),
+const ofSource = <Out>(
+  run: (...call: Parameters<Work<unknown, Out>['run']>) => Promise<Out>,
+): Operation<unknown, Out> => ({
+  ...write((services, input: unknown, options, caller) =>
+    reworded(
+      run(services, input, withinRights(options, caller), caller),
+      caller.identity,
+      'forbidden',
+      'The source has an instance outside the environments of this token. Use another token.',
+    ),
+  ),
   subject: 'source',
 });
 
@@ -169,10 +179,10 @@ export const watchAnyEvents = forLimitedReaders(
 export const operations = {
   register: write(async ({ registry, hasRemoteCallers }, input: unknown, options) => {
     const result = await registry.register(input, options);
-    // Only a member can judge the name. A gateway also receives the member's other warnings, and replaces them.
-    const ofName = result.warnings?.filter(({ field }) => field === 'name') ?? [];
+    // Only a member can judge the name and the tags. A gateway replaces the member's other warnings.
+    const judged = result.warnings?.filter(({ field }) => field === 'name' || field === 'metadata.tags') ?? [];
     const others = warningsFor(input as RegistrationBody, options.client ?? '', hasRemoteCallers);
-    return { result, warnings: [...ofName, ...others] };
+    return { result, warnings: [...judged, ...others] };
   }),
   update: write(async ({ registry, hasRemoteCallers }, input: unknown, options) => {
     const instance = await registry.update(input, options);
@@ -180,7 +190,14 @@ export const operations = {
   }),
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
   setNodeMaintenance: write(setNodeMaintenance),
-  expect: write(({ registry }, input: unknown, options) => registry.expect(input, options)),
+  expect: write(({ registry }, input: unknown, options, { identity }) =>
+    reworded(
+      registry.expect(input, options),
+      identity,
+      'service_not_found',
+      'No instance of this service is registered or missed in this environment. Check both names, or register an instance first.',
+    ),
+  ),
   reportCalls: write(reportCalls),
   resign: write(({ registry }, input: unknown, options) => registry.resign(input, options)),
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
@@ -273,7 +290,7 @@ export const operations = {
   mcpMessage: forLimitedReaders(
     read((services, message: object, options) => {
       options.keep?.(bytesPerMcpServer + memoryOfBody(message));
-      return checkAtMember(services, options);
+      return checkAtMember(services, 'health', options);
     }),
   ),
   dependencies: read(({ registry }, _, options) => registry.dependencies(options)),
@@ -302,7 +319,7 @@ export const operations = {
     }),
   ),
   metrics: monitoring(async (services, _, options) => {
-    await checkAtMember(services, options);
+    await checkAtMember(services, 'figures', options);
     const { metrics } = services;
     if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
     return { contentType: metrics.contentType, text: await metrics.render(options.authToken) };
@@ -394,9 +411,14 @@ function itself(name: string): string {
 /**
  * A gateway must ask a member whether the caller may read, before it responds by itself. If no member responds, the
  * gateway serves the request anyway, because its metrics are needed most during an outage.
+ * @param read needs the same rights as the request
  */
-function checkAtMember({ passTokenOn, cluster }: Services, options: ServedOptions): Eventually<void> {
-  if (passTokenOn) return cluster.health({ ...options, timeoutMs: 1_000 }).then(() => {}, throwIfDenied);
+function checkAtMember(
+  { passTokenOn, cluster }: Services,
+  read: 'health' | 'figures',
+  options: ServedOptions,
+): Eventually<void> {
+  if (passTokenOn) return cluster[read]({ ...options, timeoutMs: 1_000 }).then(() => {}, throwIfDenied);
 }
 
 export function throwIfDenied(error: RegistryError): void {

@@ -1,10 +1,12 @@
 import { longStep, slice } from '../base/slices.ts';
 import type { ListingView } from '../model/compat.ts';
+import type { Metadata } from '../model/records.ts';
 import type { InstanceKey } from '../model/service.ts';
 
 /** An instance that a source has copied into the registry. */
 export interface Copy extends InstanceKey {
   readonly source: string;
+  readonly metadata: Pick<Metadata, 'environment'>;
 }
 
 /** Finds an instance of a source by the service id that Consul's API shows for it. */
@@ -14,8 +16,9 @@ export function copyView(serviceId: string): ListingView<Copy | null> {
     *make(instances) {
       for (const { registration } of instances) {
         if (slice.isOver(longStep)) yield;
-        const { name, id, source, compat } = registration;
-        if (source && (compat?.consul.id ?? id) === serviceId) return { name, id, source };
+        const { name, id, source, compat, metadata } = registration;
+        if (source && (compat?.consul.id ?? id) === serviceId)
+          return { name, id, source, metadata: { environment: metadata.environment } };
       }
       return null;
     },

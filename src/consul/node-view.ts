@@ -10,6 +10,7 @@ export interface ServiceOfNode {
   readonly agent: string | null;
   readonly id: string;
   readonly checkIds: readonly string[];
+  readonly instance: Omit<Copy, 'source'>;
   /** Set if the instance belongs to a source. */
   readonly copy?: Copy | undefined;
 }
@@ -22,12 +23,13 @@ export function nodeView(node: string): ListingView<readonly ServiceOfNode[]> {
       const found: ServiceOfNode[] = [];
       for (const instance of instances) {
         if (slice.isOver(longStep)) yield;
-        const { name, id, source, compat, checks = [] } = instance.registration;
+        const { name, id, source, compat, metadata, checks = [] } = instance.registration;
         const service = name === membersService ? null : shownService(instance);
         if (!service || nodeOf(service).name.toLowerCase() !== node) continue;
         const checkIds = checks.map((check) => check.id);
-        const copy = source === undefined ? undefined : { name, id, source };
-        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds, copy });
+        const own = { name, id, metadata: { environment: metadata.environment } };
+        const copy = source === undefined ? undefined : { ...own, source };
+        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds, instance: own, copy });
       }
       return found;
     },

@@ -95,6 +95,11 @@ export interface StoredToken extends Rights {
   /** How often the rights were changed. It is absent until the first change. */
   readonly updates?: number | undefined;
   /**
+   * The revision of the registry when an update last changed which instances the token sees. Only rights that need
+   * feature level 14 can do that.
+   */
+  readonly visibilityRevision?: number | undefined;
+  /**
    * Whether the registry has ever removed the node for which this token was enrolled. That tells a host that has gone
    * from one that has not started yet. It needs feature level 12.
    */

@@ -1,3 +1,5 @@
+import { readGrantOf } from '../model/access/read-limits.ts';
+import { isEnvironment, isFurther } from '../model/environment-names.ts';
 import type { CommandResult, TokenCommand } from '../model/machine.ts';
 import { type Rights, rightsOf, type StoredToken } from '../model/tokens.ts';
 
@@ -52,7 +54,8 @@ export class TokenTable {
     return this.#changes;
   }
 
-  execute(command: TokenCommand, wallMs: number): CommandResult {
+  /** @param revision the current revision of the registry, which only an update needs */
+  execute(command: TokenCommand, wallMs: number, revision = 0): CommandResult {
     if (command.type === 'note-token-use') {
       for (const token of command.hashes.flatMap((hash) => this.find(hash) ?? [])) {
         this.#set({ ...token, usedAtMs: wallMs });
@@ -73,7 +76,9 @@ export class TokenTable {
       const { hash, createdAtMs, createdBy, expiresAtMs, usedAtMs, updates = 0 } = listed;
       if (hash !== command.hash || updates !== command.updates) return { type: 'token', outcome: 'changed' };
       const kept = { createdAtMs, createdBy, expiresAtMs, usedAtMs };
-      const token = { name, hash, ...rightsOf(command), ...kept, updates: updates + 1 };
+      const visibilityRevision = visibleTo(listed) === visibleTo(command) ? listed.visibilityRevision : revision;
+      const counters = { updates: updates + 1, ...(visibilityRevision !== undefined && { visibilityRevision }) };
+      const token = { name, hash, ...rightsOf(command), ...kept, ...counters };
       this.#dropFromNode(listed);
       this.#set(token);
       if (listed.wasNodeRemoved && listed.node === token.node) this.noteRemovedNode(token);
@@ -106,6 +111,12 @@ export class TokenTable {
     this.#changes = [...this.#changes.slice(1 - keptChanges), change];
     return { type: 'token', outcome: 'done', token };
   }
+}
+
+/** Returns a text that is equal for rights that see the same instances. */
+function visibleTo(rights: Rights): string {
+  const further = rights.environments?.filter((each) => isFurther(each) || !isEnvironment(each)) ?? [];
+  return JSON.stringify(rights.read_services ? [readGrantOf(rights), rights.node] : further);
 }
 
 export type ReadonlyTokenTable = Pick<TokenTable, 'find' | 'all' | 'changes'>;

@@ -108,7 +108,7 @@ function findStoredOwner(token: string, hash: string, tokens: TokenService): Eve
 
 function resolveIdentity(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
-  const { name, expiresAtMs, hash, updates } = stored;
+  const { name, expiresAtMs, hash, updates, visibilityRevision } = stored;
   const readLimit = stored.read_services && limitOfToken(stored);
-  return { kind: 'token', name, ...rightsOf(stored), readLimit, expiresAtMs, hash, updates };
+  return { kind: 'token', name, ...rightsOf(stored), readLimit, expiresAtMs, hash, updates, visibilityRevision };
 }

@@ -20,6 +20,8 @@ export interface Identity extends Rights {
   readonly hash?: string;
   /** How often the stored token had been updated when these rights were read. */
   readonly updates?: number | undefined;
+  /** A watch cannot continue from this revision or an earlier one, because the token then saw other instances. */
+  readonly visibilityRevision?: number | undefined;
   /** The issuer of a workload's JWT. Workloads of different issuers can have the same name. */
   readonly issuer?: string;
   /** Only workloads have this function. It tells whether the issuer is down, so that the workload cannot get a new token. */

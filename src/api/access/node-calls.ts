@@ -7,6 +7,7 @@ import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { environmentsOf } from './grants.ts';
+import { hiddenInstance, isHidden } from './hidden-instances.ts';
 
 /**
  * The request names no service, so the member asks for the caller's limits at each instance of the node. The log entry
@@ -19,6 +20,7 @@ export function setNodeMaintenance(
   caller: Permissions,
 ): Promise<NodeMaintenanceResult> {
   function limitsFor(instance: Registration): readonly string[] | undefined {
+    if (isHidden(instance, caller.identity)) throw hiddenInstance(caller.identity);
     const refusal = caller.refusalToChange(instance);
     if (!refusal) return environmentsOf(caller.identity, instance.name);
     const asAdmin = caller.identity.node ? ` ${useMemberConfig}` : '';

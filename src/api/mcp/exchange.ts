@@ -2,9 +2,11 @@ import { createMcpHandler, type McpHttpHandler } from '@modelcontextprotocol/ser
 import { createParser } from 'eventsource-parser';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../model/errors.ts';
+import { reportRefusal } from '../access/limited-readers.ts';
 import type { Call } from '../call.ts';
 import { EventStream } from '../http/event-stream.ts';
 import { operations } from '../operations.ts';
+import type { McpReader } from './reader.ts';
 import { ResourceUpdates, type Subscription, subscriptionIn, withServedResources } from './resources.ts';
 import { createServer } from './server.ts';
 
@@ -57,9 +59,32 @@ export async function respondToBatch(
 
 function handlerFor(call: Call): McpHttpHandler {
   // Clients of the revisions of 2025 receive notifications only in a session, and members keep no sessions.
-  return createMcpHandler(({ era }) => createServer(() => call, { era, canNotify: era === 'modern' }), {
+  return createMcpHandler(({ era }) => createServer(() => readerOf(call), { era, canNotify: era === 'modern' }), {
     keepAliveMs: 0,
   });
+}
+
+function readerOf(call: Call): McpReader {
+  return {
+    client: call.client,
+    get signal() {
+      return call.signal;
+    },
+    run(operation, input, freshness) {
+      // Tools try reports that they can do without, which must not count as rejected requests.
+      if (call.identity.readLimit && !operation.forLimitedReaders) throw reportRefusal(call.identity);
+      return call.run(operation, input, freshness);
+    },
+    explain: (thrown) => call.explain(thrown),
+    async isLimited() {
+      try {
+        // A gateway must ask a member.
+        return (await call.run(operations.whoAmI, undefined)).read_services !== undefined;
+      } catch {
+        return false;
+      }
+    },
+  };
 }
 
 function pass(message: unknown, { headers }: FastifyRequest, handler: McpHttpHandler): Promise<Response> {

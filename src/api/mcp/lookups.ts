@@ -4,6 +4,7 @@
  */
 
 import { nearestName } from '../../base/text/nearest-name.ts';
+import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { cursorAfter } from '../../model/queries/cursor.ts';
@@ -74,7 +75,11 @@ export async function ownersOf(
 }
 
 /** Returns the registered service that a mistyped name most likely means, or `undefined` if the name is registered. */
-export async function similarService(reader: McpReader, name: string): Promise<string | undefined> {
+export function similarService(reader: McpReader, name: string): Promise<string | undefined> {
+  return nearestInCatalog(reader, name).catch(unlessBeyondReadLimit);
+}
+
+async function nearestInCatalog(reader: McpReader, name: string): Promise<string | undefined> {
   // The first read reaches every part of a large catalog, and the second read finds a mistake in the first letter.
   for (const prefix of [name.charAt(0), undefined]) {
     const { services } = (await reader.run(operations.catalog, { name: prefix, limit: maxRecordsPerRead })).value;

@@ -5,4 +5,6 @@ import type { Call } from '../call.ts';
 export interface McpReader extends Pick<Call, 'run' | 'signal' | 'client'> {
   /** Returns the error that the agent may see, without internal details. */
   explain(thrown: unknown): RegistryError;
+  /** Whether the token may read only some services. It is false if no member can say. */
+  isLimited(): Promise<boolean>;
 }

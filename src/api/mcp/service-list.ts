@@ -1,5 +1,6 @@
 /** This file builds the pages of `list_services`: first the services with a problem, then the others, each part by name. */
 
+import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
 import type { ServiceHealth } from '../../model/dependencies.ts';
 import type { ProblemKind } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
@@ -44,11 +45,20 @@ interface Row {
   readonly copyAge?: number | undefined;
 }
 
-export async function listServices(reader: McpReader, asked: ServiceListQuery): Promise<ToolOutput> {
+export async function listServices(reader: McpReader, query: ServiceListQuery): Promise<ToolOutput> {
+  const page = await pageFromReports(reader, query).catch(unlessBeyondReadLimit);
+  return page ?? pageOf(reader, query, rowsFromInstances(reader, query));
+}
+
+async function pageFromReports(reader: McpReader, asked: ServiceListQuery): Promise<ToolOutput> {
   const query = (await namesOwnRegion(reader, asked)) ? { ...asked, datacenter: localDatacenter } : asked;
+  return pageOf(reader, query, rowsOf(reader, query));
+}
+
+async function pageOf(reader: McpReader, query: ServiceListQuery, all: AsyncIterable<Row>): Promise<ToolOutput> {
   const rows: Row[] = [];
   // One row more than a page shows whether there is a next page.
-  for await (const row of rowsOf(reader, query)) if (rows.push(row) > servicesPerPage) break;
+  for await (const row of all) if (rows.push(row) > servicesPerPage) break;
   const page = rows.slice(0, servicesPerPage);
   const last = rows.length > page.length ? page.at(-1) : undefined;
   const records = await oneOfEachService(reader, { ...regionOf(query), services: page.map(({ service }) => service) });
@@ -126,6 +136,20 @@ async function* otherRows(
   }
 }
 
+/** A limited reader may not read the catalog, so its rows have no verdict and no problem. */
+async function* rowsFromInstances(reader: McpReader, query: ServiceListQuery): AsyncGenerator<Row> {
+  const filter = { ...regionOf(query), ...(query.owner !== undefined && { metadata: { owner: query.owner } }) };
+  const after = query.cursor === undefined ? '' : (parseCursor(query.cursor)?.name ?? '');
+  const statuses = new Map<string, ServiceHealth>();
+  // A service has the best status of its instances.
+  for (const status of ['unknown', 'unhealthy', 'up'] as const) {
+    for (const name of (await oneOfEachService(reader, { ...filter, status })).keys()) statuses.set(name, status);
+  }
+  for (const [service, status] of [...statuses].sort(([one], [other]) => (one < other ? -1 : 1))) {
+    if (service > after && hasStatus({ service, status }, query)) yield { service, status };
+  }
+}
+
 function hasStatus(row: Row, { status }: ServiceListQuery): boolean {
   const isUp = row.verdict ? serves(row.verdict) : isTakenAsUp(row);
   if (status === 'up' || status === 'down') return isUp === (status === 'up');
@@ -134,7 +158,8 @@ function hasStatus(row: Row, { status }: ServiceListQuery): boolean {
 
 /** An agent often knows a team only as "payments", while the registrations say "team-payments". */
 async function ownerHint(reader: McpReader, owner: string): Promise<ToolOutput> {
-  const { value: hits } = await reader.run(operations.search, { text: owner, limit: 100 });
+  const search = async () => (await reader.run(operations.search, { text: owner, limit: 100 })).value;
+  const hits = (await search().catch(unlessBeyondReadLimit)) ?? [];
   const similar = hits.filter(({ kind, match }) => kind === 'owner' && match !== owner).slice(0, maxItems);
   return {
     hint: 'No service matches. The owner must be written exactly as in the registrations.',

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Server } from '@modelcontextprotocol/server';
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio';
 import { errorText } from '../../base/text/error-text.ts';
+import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
@@ -87,6 +88,8 @@ function readerOf(client: Client, signal: AbortSignal): McpReader {
     client: '',
     signal,
     run: (operation, input, freshness) => operation.run(services as Services, input, { ...freshness, signal }, caller),
+    // The figures are the cheapest report, and need no leader.
+    isLimited: () => client.figures({ signal, timeoutMs: retryMs }).then(() => false, isBeyondReadLimit),
     explain: (thrown) =>
       thrown instanceof RegistryError ? thrown : new RegistryError('internal_error', errorText(thrown)),
   };

@@ -2,6 +2,7 @@ import type { Tool } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { secondsOf } from '../../consul/go-duration.ts';
+import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { findingRelated } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { defaultCapabilityLimit } from '../../model/queries/queries.ts';
@@ -65,6 +66,15 @@ function tool<Shape extends z.ZodRawShape>(
     },
   };
 }
+
+/** The other tools consist of reports, which a limited reader may not read. */
+export const toolsOfLimitedReaders: readonly string[] = [
+  'find_capability',
+  'list_services',
+  'get_service',
+  'list_changes',
+  'wait_for',
+];
 
 export const tools: readonly AgentTool[] = [
   tool(
@@ -188,12 +198,13 @@ export const tools: readonly AgentTool[] = [
         datacenter,
         before: before || undefined,
       };
-      const page = { grouped: true, limit: maxItems, cluster_events: true };
+      const read = async (cluster_events: true | undefined) =>
+        (await reader.run(operations.history, { ...query, grouped: true, limit: maxItems, cluster_events })).value;
       const {
         changes,
         cluster_events = [],
         next,
-      } = (await reader.run(operations.history, { ...query, ...page })).value;
+      } = (await read(true).catch(unlessBeyondReadLimit)) ?? (await read(undefined));
       return {
         changes: changes.map(changeOf),
         ...(cluster_events.length > 0 && listOf('cluster_events', cluster_events, clusterEventOf)),
@@ -261,10 +272,12 @@ export async function readService(
   const records = [first, ...others] as const;
   // The dependency graph has only the local region, so it says nothing about the dependencies of a copy.
   const hasDependencies = records.some((record) => !record.datacenter && record.metadata.dependencies?.length);
-  const dependencies = hasDependencies ? await unlessUnavailable(readDependencies(reader, name)) : undefined;
+  const dependencies = hasDependencies
+    ? await unlessUnavailable(readDependencies(reader, name).catch(unlessBeyondReadLimit))
+    : undefined;
   const summaries = records.every((record) => record.datacenter)
     ? undefined
-    : await unlessUnavailable(summariesOf(reader, [name]));
+    : await unlessUnavailable(summariesOf(reader, [name]).catch(unlessBeyondReadLimit));
   const verdict = verdictBeside('up', summaries?.get(name)?.verdict, summaries?.get(name));
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }

@@ -8,6 +8,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Environment, Registration } from '../../model/records.ts';
 import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
+import { hiddenInstance, isHidden } from '../access/hidden-instances.ts';
 import type { Permissions } from '../operation-context.ts';
 
 interface Parts {
@@ -56,6 +57,7 @@ async function drainNode(
   options: ServedOptions,
 ): Promise<string | undefined> {
   const limitsFor = (instance: Registration) => {
+    if (isHidden(instance, caller.identity)) throw hiddenInstance(caller.identity);
     const refusal = caller.refusalToChange(instance);
     if (refusal) throw refusal;
     return caller.optionsFor(instance.name, options).environments;
@@ -70,9 +72,9 @@ async function drainNode(
   }
 }
 
-/** Returns the name of a service of the node that has a minimum. */
+/** Returns the name of a service of the node that has a minimum, or other words for one that the caller may not see. */
 async function guardedServiceOf(
-  { registry, compat }: Parts,
+  { registry, compat, caller }: Parts,
   node: string,
   options: ServedOptions,
 ): Promise<string | undefined> {
@@ -80,7 +82,8 @@ async function guardedServiceOf(
   for (const { name, environment } of services) {
     // The listing has brought this member up to date.
     const { value } = await registry.getInstances(name, {}, { ...options, consistency: 'stale' });
-    if (minimumOf(value, environment) > 0) return name;
+    if (minimumOf(value, environment) === 0) continue;
+    return isHidden({ name, id: '', metadata: { environment } }, caller.identity) ? 'A service' : name;
   }
   return undefined;
 }

@@ -5,6 +5,8 @@ import type { HostedInstance } from '../../model/nodes/hosted.ts';
 import { claimOf, isHolderOf } from '../../model/nodes/name-claims.ts';
 import { silentSince } from '../../model/nodes/nodes.ts';
 import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
+import { isHidden } from '../access/hidden-instances.ts';
+import type { Identity } from '../access/identity.ts';
 
 /** Returns the instance that stands for the node with this name, if a host agent has registered one. */
 export function findNode(compat: CompatService, name: string, options: ServedOptions): Promise<Instance | undefined> {
@@ -25,12 +27,17 @@ export function leaseToReplace({ node, claim, service }: HostedInstance, before:
 }
 
 /** A session that is bound to another machine would outlive its holder. @throws RegistryError `validation_error` */
-export function refuseSessionOfRival(name: string, holder: Instance, claim: string | undefined): void {
+export function refuseSessionOfRival(
+  name: string,
+  holder: Instance,
+  claim: string | undefined,
+  caller: Identity,
+): void {
   if (claim === undefined || (claimOf(holder.registration) ?? claim) === claim) return;
-  const held = holder.registration.compat?.consul.address;
+  const place = isHidden(holder.registration, caller) ? '' : ` at ${holder.registration.compat?.consul.address}`;
   throw new RegistryError(
     'validation_error',
-    `The node name "${name}" belongs to another agent at ${held}, so this machine can have no session. Give each machine its own node name, or stop the other agent.`,
+    `The node name "${name}" belongs to another agent${place}, so this machine can have no session. Give each machine its own node name, or stop the other agent.`,
   );
 }
 
@@ -53,14 +60,17 @@ export function refuseTakenName(
   { node: { name, address }, claim }: HostedInstance,
   holder: Instance | undefined,
   registry: ServedRegistry,
+  caller: Identity,
 ): void {
   const held = holder?.registration.compat?.consul.address;
   if (!holder || held === undefined || isHolderOf(holder.registration, claim, address) || isSilent(holder)) return;
   const { name: service, id } = holder.registration;
   registry.noteRefusedHeartbeat?.({ address, name: service, id, lacksRight: false, isRival: true });
+  const shown = isHidden(holder.registration, caller) ? undefined : held;
+  const owner = shown === undefined ? 'another agent' : `the agent at ${shown}`;
   throw new RegistryError(
     'lease_mismatch',
-    `The node name "${name}" belongs to the agent at ${held}, so ${held === address ? 'another' : 'the'} agent at ${address} cannot use it. Give each machine its own node name, or stop the other agent.`,
-    { field: 'node.name', details: { node: name, address, holder_address: held } },
+    `The node name "${name}" belongs to ${owner}, so ${shown === address ? 'another' : 'the'} agent at ${address} cannot use it. Give each machine its own node name, or stop the other agent.`,
+    { field: 'node.name', details: { node: name, address, holder_address: shown } },
   );
 }

@@ -1,5 +1,5 @@
 import { unknown } from '../../consul/agent-api.ts';
-import { copyView } from '../../consul/copy-view.ts';
+import { type Copy, copyView } from '../../consul/copy-view.ts';
 import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../consul/definitions.ts';
 import { isRegisteredAs, toHostedRegistration } from '../../consul/hosted-registration.ts';
 import { toDefinition, toRegistration } from '../../consul/mapping.ts';
@@ -17,6 +17,7 @@ import type { Registration } from '../../model/records.ts';
 import type { InstanceKey, ServedOptions } from '../../model/service.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { isInMaintenance } from '../../model/traffic.ts';
+import { hiddenInstance, isHidden } from '../access/hidden-instances.ts';
 import { renewOne } from '../heartbeats.ts';
 import { instancesOfNode, isUpWithoutAgent } from '../nodes/belongings.ts';
 import { beginMaintenance } from '../nodes/hosted-maintenance.ts';
@@ -80,7 +81,7 @@ export class ConsulAgent {
     const findHolder = () => findNode(this.#compat, hosted.node.name, this.#options);
     const finding = this.#find('service', serviceId, this.#options, agent);
     const [before, holder] = await Promise.all([finding, hosted.service ? findHolder() : finding]);
-    refuseTakenName(hosted, holder, this.#services.registry);
+    refuseTakenName(hosted, holder, this.#services.registry, this.#caller.identity);
     const [name, id] = [this.#allowedName(wanted.body, consulName, before), wanted.body.id];
     // A repeated request must compare again, and not get the results of the first request's writes.
     const options = { ...this.#optionsFor(name), idempotencyKey: undefined };
@@ -92,7 +93,8 @@ export class ConsulAgent {
         await this.#compat.registerHosted({ ...wanted, body }, options);
       } catch (error) {
         // If another agent has won the name since the read, the refusal must name that agent.
-        if (hasCode(error, 'lease_mismatch')) refuseTakenName(hosted, await findHolder(), this.#services.registry);
+        if (hasCode(error, 'lease_mismatch'))
+          refuseTakenName(hosted, await findHolder(), this.#services.registry, this.#caller.identity);
         throw error;
       }
       if (isRenamed) await this.remove(before);
@@ -143,7 +145,12 @@ export class ConsulAgent {
     if (instance) return this.remove(instance);
     // An unknown id is no error, but the client must not believe that it has removed the instance of a source.
     const { value: copy } = await this.#compat.listing({ of: 'registrations' }, copyView(id), this.#options);
-    if (copy) throw ownedBySource(copy, copy.source);
+    if (copy) throw this.#refusalOfCopy(copy);
+  }
+
+  #refusalOfCopy(copy: Copy): RegistryError {
+    const { identity } = this.#caller;
+    return isHidden(copy, identity) ? hiddenInstance(identity) : ownedBySource(copy, copy.source);
   }
 
   /**
@@ -159,10 +166,11 @@ export class ConsulAgent {
     // A service that has moved from Consul is listed twice until its copy ends. The request then means its own instance.
     const own = meant.filter(({ copy }) => !copy);
     const copy = meant[0]?.copy;
-    if (copy && own.length === 0) throw ownedBySource(copy, copy.source);
+    if (copy && own.length === 0) throw this.#refusalOfCopy(copy);
     const steps: (() => Promise<void>)[] = [];
     // All rights are checked before the first removal, so that a refused request changes nothing.
     for (const each of own) {
+      if (isHidden(each.instance, this.#caller.identity)) throw hiddenInstance(this.#caller.identity);
       if (each.agent === null) throw notOfConsul(each.id);
       const owner = new ConsulAgent(this.#services, this.#compat, each.agent, this.#options, this.#caller);
       if (!(await owner.#find('service', each.id))) continue;
@@ -181,6 +189,7 @@ export class ConsulAgent {
   /** Removes nothing unless the caller may remove each of the instances. */
   async removeAll(instances: readonly Instance[]): Promise<void> {
     for (const { registration } of instances) {
+      if (isHidden(registration, this.#caller.identity)) throw hiddenInstance(this.#caller.identity);
       const refusal = this.#caller.refusalToChange(registration) ?? this.#refusalAtBoundary(registration, 'before');
       if (refusal) throw refusal;
     }
@@ -315,8 +324,9 @@ export class ConsulAgent {
     const isCurrent = options.consistency !== 'stale';
     const refusal =
       this.#caller.refusalToChange(registration) ?? (isCurrent && this.#refusalAtBoundary(registration, 'before'));
-    if (refusal) throw refusal.code === 'forbidden' ? heldByOther(kind, id, registration, refusal) : refusal;
-    return instance;
+    if (!refusal) return instance;
+    if (isHidden(registration, this.#caller.identity)) throw hiddenInstance(this.#caller.identity);
+    throw refusal.code === 'forbidden' ? heldByOther(kind, id, registration, refusal) : refusal;
   }
 
   /**

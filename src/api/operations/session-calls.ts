@@ -40,7 +40,8 @@ export async function createSession(
   const meansMember = asked === '' || (!input.isOfHostAgent && asked.toLowerCase() === nodeId.toLowerCase());
   const named = (meansMember && identity.node) || asked;
   const host = meansMember && !identity.node ? undefined : await findNode(service, named, options);
-  if (host && named.toLowerCase() === input.agent.toLowerCase()) refuseSessionOfRival(named, host, input.claim);
+  if (host && named.toLowerCase() === input.agent.toLowerCase())
+    refuseSessionOfRival(named, host, input.claim, identity);
   const terms = parseTerms(input, host !== undefined);
   const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
   if (host) return sessions.create({ ...own, ...(await boundToNode(service, host, input.checkIds, options)) }, options);

@@ -30,6 +30,8 @@ export const watchRoute: Route = {
     );
     try {
       while (!next.done && !call.signal.aborted) {
+        // The signal follows a change of the token's rights only after a moment.
+        call.requireValidToken();
         await stream.send(eventText(next.value));
         // The sent event is dropped before the wait. Thousands of watches can wait here, each with its own copy of a
         // long record from the history on disk.

@@ -1,4 +1,5 @@
 import { upToDateMs } from '../../member/log/replicated-log.ts';
+import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Overview } from '../../model/overview.ts';
 import type { ServiceSummary } from '../../model/service.ts';
@@ -13,6 +14,8 @@ export interface ServicesStatus {
   readonly sources: readonly SourceRecord[];
   /** How old the data can be; 0 if the member is up to date, and infinite if it is too far behind to respond. */
   readonly ageMs: number;
+  /** Why the token may not read the overview, if it is a limited reader. */
+  readonly refusal?: string;
 }
 
 export const noServices: ServicesStatus = { overview: null, sources: [], ageMs: 0 };
@@ -35,13 +38,14 @@ async function servicesAt({ member, options, status }: StatusView): Promise<Serv
   }
   const stale = { ...options, consistency: 'stale' } as const;
   const [overview, sources, members] = await Promise.all([
-    member.overview(stale).catch(() => null),
+    member.overview(stale).catch((error: Error) => (isBeyondReadLimit(error) ? error.message : null)),
     member.sources.list(stale).catch(() => null),
     member
       .catalog({ services: [membersService] }, stale)
       .then(({ value }) => value.services[0])
       .catch(() => undefined),
   ]);
+  if (typeof overview === 'string') return { ...noServices, refusal: overview };
   const ageMs = overview?.staleness_ms ?? 0;
   return {
     overview: overview && withoutMembers(overview.value, members),

@@ -1,5 +1,6 @@
 /** Reads what the guard of the registry does not consider: the alarms of callers, and the restarts of other instances. */
 
+import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { environmentOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
@@ -20,6 +21,17 @@ function unlessUnreadable(error: unknown): never[] {
   throw error;
 }
 
+const warnedRuns = new WeakSet<TargetContext>();
+
+/** A run reads its first report before it takes its turn, so the warning comes before anything has changed. */
+function warnOfLimit(context: TargetContext): void {
+  if (warnedRuns.has(context)) return;
+  warnedRuns.add(context);
+  context.report(
+    'warning: this token may not read reports, so the restart respects the minimum, but does not wait for instances whose callers report failed calls. For that, use a token without --read-services',
+  );
+}
+
 /** The state of a service in the environment of one instance. */
 export class ServiceReport {
   /** The ids of the instances with an alarm from callers. */
@@ -34,7 +46,10 @@ export class ServiceReport {
 
   static async about(record: InstanceRecord, context: TargetContext): Promise<ServiceReport> {
     const { client, stopped: signal } = context;
-    const [summary] = await client.catalog({ services: [record.name] }, { signal }).catch(unlessUnreadable);
+    const [summary] = await client.catalog({ services: [record.name] }, { signal }).catch((error: unknown) => {
+      if (isBeyondReadLimit(error)) warnOfLimit(context);
+      return unlessUnreadable(error);
+    });
     const verdicts = (summary?.verdict ? verdictsOf(summary.verdict) : []).filter(
       ({ environment = assumedEnvironment }) => environment === environmentOf(record),
     );

@@ -48,6 +48,7 @@ import {
   usualRestarts,
 } from './diagnosis.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
+import { limitFindings, type ReadSettings } from './limit-findings.ts';
 import type { LoadMeter } from './load-meter.ts';
 import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
@@ -99,6 +100,8 @@ export class LocalCluster implements ClusterService, Reports {
   drained = false;
   /** Returns the problems with this member's certificate and JWT issuers. The server sets it, because it has both. */
   credentialFindings: () => readonly Finding[] = () => [];
+  /** The server sets these, because it has the options. */
+  readSettings: ReadSettings = { allowsAnonymous: false, servesDns: false, hasLimitedRule: false };
   readonly #context: MemberContext;
   readonly #parts: ObservedParts;
   readonly #startedMs: number;
@@ -358,7 +361,8 @@ export class LocalCluster implements ClusterService, Reports {
     const ofSources = sourceFindings(state.sources.records());
     const ofDisk = replica.caughtUpAtMs === null ? (replica.stored.finding ?? []) : [];
     const ofIds = this.#parts.replacements.findingsAt(facilities.clock.wallMs());
-    const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk].flat();
+    const ofLimits = limitFindings(settings.nodeId, this.readSettings, state.tokens.all());
+    const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk, ofLimits].flat();
     const findings = diagnose(situation, ofState);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {

@@ -63,8 +63,13 @@ export function limitWithin(limit: ReadLimit, service: string): ReadLimit {
 export const allServices = 'all_services';
 
 /** Whether the registry has refused a read because the token is a limited reader. */
-export function isBeyondReadLimit(error: unknown): error is RegistryError {
+export function isBeyondReadLimit(error: unknown): boolean {
   return error instanceof RegistryError && error.details?.required === allServices;
+}
+
+/** Lets a caller do without a report that its token may not read. Pass this function to `catch`. */
+export function unlessBeyondReadLimit(error: unknown): undefined {
+  if (!isBeyondReadLimit(error)) throw error;
 }
 
 /** Clients find the members under the service `manifest`, and a host needs the record of its own node. */

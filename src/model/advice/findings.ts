@@ -54,7 +54,11 @@ const diskCodes: readonly string[] = [
   'disk-data-from-future',
 ] satisfies FindingCode[];
 
+/** These findings name a way around the limit of a token that may read only some services. */
+export const undoneLimitCodes = ['anonymous-undoes-limits', 'dns-undoes-limits'] as const satisfies FindingCode[];
+
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
+  ...undoneLimitCodes,
   'peers-reminder',
   'moving',
   'serving-differs',

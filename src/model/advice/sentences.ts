@@ -337,6 +337,10 @@ const describe = {
     `The copy of the region ${region} lacks ${instancesText(count)}, so a failover cannot use all of that region. ${refusalText(example)} Remove that cause, or copy fewer services with the sync's --service.`,
   'granting-paused': (_, seconds: number) =>
     `For the first ${seconds} s after a restore, no lock is granted and no leader of a service is elected, because a holder from before the restore may still run. Claims wait or are refused until the pause ends by itself.`,
+  'anonymous-undoes-limits': (ids) =>
+    `Some tokens may read only some services, but ${names(ids)} shows all services to callers without a token. To close that way, set --anonymous none on all members.`,
+  'dns-undoes-limits': (ids) =>
+    `Some tokens may read only some services, but the DNS port of ${names(ids)} shows all services, because DNS has no tokens. Keep the programs with those tokens out of --dns-allow, or omit --dns-port and use the DNS of host agents.`,
 } satisfies Record<string, (members: Ids, ...facts: never[]) => string>;
 
 export type FindingCode = keyof typeof describe;

@@ -49,5 +49,8 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
   );
   // A registry that allows anonymous callers ignores a text that does not look like one of its tokens.
   if (identity?.kind === 'anonymous') throw new Error('The token is wrong.');
+  // Every page needs reports, so one sentence replaces an error in each of its parts.
+  if (identity?.read_services)
+    throw new Error('This token may not read reports, so sign in with a token that may read all services.');
   changeSession({ token: authToken, identity, isFromProvider });
 }

@@ -67,8 +67,8 @@ export const lockMutations: readonly Mutation[] = [
     problem: null,
     title: 'A second machine takes the name and the sessions of a live node',
     file: 'src/api/operations/consul-agent.ts',
-    search: 'refuseTakenName(hosted, holder, this.#services.registry);',
-    replacement: 'refuseTakenName(hosted, holder && undefined, this.#services.registry);',
+    search: 'refuseTakenName(hosted, holder, this.#services.registry, this.#caller.identity);',
+    replacement: 'refuseTakenName(hosted, holder && undefined, this.#services.registry, this.#caller.identity);',
     caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
   },
   {

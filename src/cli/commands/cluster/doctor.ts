@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
 import { pastLinksOfRoot } from '../../../config/root-links.ts';
+import { isBeyondReadLimit } from '../../../model/access/read-limits.ts';
 import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';
@@ -56,6 +57,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const apiAt = ({ address, options }: StatusView): ConsulApi =>
     new ConsulApi([address], { ...options, ca: readCa(flags) }, 'use a token that may read');
   const [first] = all.verified;
+  if (first) await requireReports(first);
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
   const findings = checksOf(all, isThroughAgent);
   const asked = all.verified.find(({ status }) => status?.leader);
@@ -64,6 +66,13 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');
   if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
+}
+
+/** A limited reader gets statuses without findings, so every check would seem to pass. */
+async function requireReports({ member, options }: StatusView): Promise<void> {
+  await member.figures(options).catch((error: unknown) => {
+    if (isBeyondReadLimit(error)) throw error;
+  });
 }
 
 async function isAgent(api: ConsulApi): Promise<boolean> {

@@ -95,7 +95,7 @@ const sourceColumns: readonly Column<SourceRecord>[] = [
 /** Formats the cluster, the services, the peer regions and the sources. Services in trouble come first. */
 function renderStatus(
   status: ClusterStatus,
-  { overview, sources, ageMs }: ServicesStatus,
+  { overview, sources, ageMs, refusal }: ServicesStatus,
   colour: boolean,
   environment: string | undefined,
 ): string {
@@ -121,7 +121,8 @@ function renderStatus(
   const disk = ofDisk === null ? '' : `${paint(printable(ofDisk), 'yellow', colour)}\n`;
   const cluster = `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n`;
   const age = renderAge(ageMs, colour);
-  const rest = renderSources(sources, colour) + renderNextStep(status);
+  // A limited reader gets no findings, and a next step without them could be wrong.
+  const rest = refusal ? '' : renderSources(sources, colour) + renderNextStep(status);
   // A problem of the cluster stays first, because it can affect every service.
   const trouble = overview && !problem && troubleText(overview, environment);
   if (trouble) return `${paint(printable(trouble), 'red', colour)}\n${age}${services}\n${cluster}${rest}`;
@@ -213,6 +214,7 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   const services = asked ? await currentServices(asked, findAll) : noServices;
   const data = await renderData({ ...status, ...dataOf(services, environment) }, flags.output);
   io.write(data ?? renderStatus(status, services, io.colour, environment));
+  if (services.refusal) io.writeError(`note: this shows no problems and no services. ${printable(services.refusal)}\n`);
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.
   for (const warning of new Set(warnings)) {

@@ -1,5 +1,7 @@
 import { isUnknownRight } from '../../../client/older-errors.ts';
+import { undoneLimitCodes } from '../../../model/advice/findings.ts';
 import { RegistryError } from '../../../model/errors.ts';
+import type { ClusterStatus } from '../../../model/service.ts';
 import {
   type CreatedToken,
   type Rights,
@@ -15,7 +17,14 @@ import { addRightOptions, itemsIn, type RightFlags, rightsIn } from '../../optio
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
+import {
+  type Column,
+  type OutputFormat,
+  outputOption,
+  printable,
+  renderData,
+  renderTable,
+} from '../../terminal/output.ts';
 
 type OutputFlags = OperatorFlags & { readonly output: OutputFormat };
 
@@ -210,6 +219,15 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   io.write((await renderData(created, flags.output)) ?? `${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
   io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
+  if (created.read_services) await warnOfUndoneLimit(flags, io);
+}
+
+/** The token is already stored, so a failed read must not fail the command. */
+async function warnOfUndoneLimit(flags: OperatorFlags, io: CommandIo): Promise<void> {
+  const status = await askAsOperator<ClusterStatus>(flags, { method: 'GET', path: '/v1/cluster' }).catch(() => null);
+  for (const { code, message } of status?.findings ?? []) {
+    if (undoneLimitCodes.some((each) => each === code)) io.writeError(`warning: ${printable(message)}\n`);
+  }
 }
 
 async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<void> {
@@ -234,6 +252,7 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   io.write(
     (await renderData(updated, flags.output)) ?? `The token ${name} now has these rights: ${rightsText(updated)}.\n`,
   );
+  if (flags.readServices) await warnOfUndoneLimit(flags, io);
 }
 
 function hasLimitsOf(asked: Rights, created: Rights): boolean {

@@ -1,5 +1,6 @@
 import { shellWord } from '../../../base/text/shell-word.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { unlessBeyondReadLimit } from '../../../model/access/read-limits.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
 import { shortfallIn } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -177,16 +178,16 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
 }
 
 async function warnIfLast(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
-  const [{ value: instances }, { problems }] = await Promise.all([
+  const [{ value: instances }, overview] = await Promise.all([
     client.calls.getInstances(name, {}),
-    client.overview(),
+    client.overview().catch(unlessBeyondReadLimit),
   ]);
-  const { verdict, unserved } = problems.find(({ service }) => service === name) ?? {};
+  const { verdict, unserved } = overview?.problems.find(({ service }) => service === name) ?? {};
   const warnings: (string | null)[] = [];
   if (verdict) {
     warnings.push(drainWarningOf(name, verdict, instances.find((each) => each.id === id)?.metadata.environment));
   } else if (chosenRecords(instances, 'clients')[0]?.draining) {
-    // A member of an earlier release gives no verdict.
+    // A limited reader gets no verdict, and a member of an earlier release gives none.
     warnings.push(`no other instance of ${name} is up${effectOf(await findFailoverRegion(client, name))}`);
   }
   if (unserved) warnings.push(`${name} now has ${unservedText(unserved)}`);

@@ -1,4 +1,5 @@
 import { Option } from 'commander';
+import { isBeyondReadLimit } from '../../../model/access/read-limits.ts';
 import type { ClusterEvent } from '../../../model/causes/cluster-events.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
 import { changeTypes, maxLimit } from '../../../model/queries/query-parameters.ts';
@@ -83,7 +84,11 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const client = await clientFor(flags);
   const consistency = flags.stale ? 'stale' : undefined;
   const readPage = (page: HistoryQuery) => client.history({ ...query, ...page }, { consistency });
-  const { changes, events, hasOlder, reachedAt } = await read(readPage, sinceMs, limit);
+  const { changes, events, hasOlder, reachedAt } = await read(readPage, sinceMs, limit).catch((error: unknown) => {
+    // A table has the events of the registry itself by default, but a limited reader may not read them.
+    if (flags.clusterEvents || !cluster_events || !isBeyondReadLimit(error)) throw error;
+    return read((page) => readPage({ ...page, cluster_events: undefined }), sinceMs, limit);
+  });
   const data = await renderData(cluster_events ? { changes, cluster_events: events } : changes, flags.output);
   // The member has applied only these three filters to the events that name a service.
   const isOfServices = !isFiltered({ ...filter, name: undefined, services: undefined, environment: undefined });

@@ -1,0 +1,36 @@
+/** The reads within a write see all instances. This file keeps its refusals from naming those that the caller may not see. */
+
+import { seesOwn, seesShared } from '../../model/access/read-limits.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { InstanceKey } from '../../model/service.ts';
+import type { Identity } from './identity.ts';
+
+type Placed = InstanceKey & { readonly metadata?: { readonly environment?: string | undefined } };
+
+export function isHidden({ name, id, metadata }: Placed, { readLimit }: Identity): boolean {
+  const environment = metadata?.environment;
+  return (
+    readLimit !== undefined && !(seesShared(readLimit, name, environment) && seesOwn(readLimit, name, id, environment))
+  );
+}
+
+/** The error says nothing about the instance, not even its id, because the request may have named only its node. */
+export function hiddenInstance({ name }: Identity): RegistryError {
+  return new RegistryError(
+    'forbidden',
+    `The request concerns an instance that the token "${name}" may neither read nor change. Use another token, or give your own service and its checks other ids.`,
+  );
+}
+
+/** Gives a limited reader another message for the errors with this code, whose own messages can name what it may not see. */
+export function reworded<T>(
+  writing: Promise<T>,
+  { readLimit }: Identity,
+  code: RegistryError['code'],
+  message: string,
+): Promise<T> {
+  if (!readLimit) return writing;
+  return writing.catch((error: unknown) => {
+    throw error instanceof RegistryError && error.code === code ? new RegistryError(code, message) : error;
+  });
+}
