@@ -9,6 +9,7 @@ import type { Caller } from './access/credentials.ts';
 import { nodeLimitFor, parseIdempotencyKey, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { environmentsOf, nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
+import { visibilityOf } from './access/token-visibility.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import { type CallLane, longBytes, type Ticket } from './admission/budget.ts';
 import type { Held } from './admission/held-memory.ts';
@@ -136,10 +137,10 @@ export class Call implements Permissions {
     this.#identifying.catch(() => {});
   }
 
-  #identified({ right, lane, onlyRenews }: Operation, identity: Identity): void {
+  #identified({ right, lane, onlyRenews, forLimitedReaders }: Operation, identity: Identity): void {
     const { services, connections } = this.#pipeline;
     this.#identity = identity;
-    services.access.authorize(right, identity, this.arrival, onlyRenews !== undefined);
+    services.access.authorize(right, identity, this.arrival, onlyRenews !== undefined, forLimitedReaders);
     this.#identifying = null;
     // A gateway learns only from the member's response whether the client may write.
     if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
@@ -345,7 +346,9 @@ export class Call implements Permissions {
       source: right === 'write' && (lane !== 'heartbeat' || passTokenOn) ? this.source : undefined,
       environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,
       onNode: isWriteRight(right) ? nodeLimitFor(this.#identity, this.arrival) : undefined,
+      visibility: isRead ? visibilityOf(this.#identity) : undefined,
       authToken: passTokenOn ? tokenToPassOn(this.arrival) : undefined,
+      visibilityRevision: this.#identity.visibilityRevision,
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,
       longPoll: longPoll && { after: longPoll.after, waitMs: longPoll.waitMs, signal: this.signal },

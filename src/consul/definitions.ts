@@ -1,5 +1,7 @@
 import { type CheckBody, type CheckStatus, maxThreshold, type thresholdFields } from '../model/checks/checks.ts';
 import type { ConsulCheck, ConsulService } from '../model/compat.ts';
+import { environmentKey } from '../model/consul/meta.ts';
+import { environmentProblem, parseEnvironment } from '../model/environment-names.ts';
 import { RegistryError } from '../model/errors.ts';
 import { maxTtlSeconds } from '../model/lease-times.ts';
 import { checkJson } from '../model/validation/json-values.ts';
@@ -90,7 +92,7 @@ export function parseServiceDefinition(
     address,
     port: fields.count('Port') || (ports.find((each) => each.Default)?.Port ?? 0),
     tags: tagsIn(fields),
-    meta: parseMeta(fields.textMap('Meta'), 'Service Meta'),
+    meta: parseServiceMeta(fields),
     // Consul's Go client sends weights of 0 to the catalog unless the program sets them.
     weights: parseWeights(fields, nameField === 'Service' ? fields.has('Weights') : fields.isSet('Weights')),
     others: {
@@ -176,6 +178,14 @@ export function parseMeta(given: ConsulService['meta'], subject: string): Consul
   throw invalid(
     `Invalid ${subject}. It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.`,
   );
+}
+
+/** A mistyped name is refused, because the service would otherwise get the calls of every environment. */
+function parseServiceMeta(fields: Fields): ConsulService['meta'] {
+  const meta = parseMeta(fields.textMap('Meta'), 'Service Meta');
+  const name = meta[environmentKey]?.trim();
+  if (!name || parseEnvironment(name)) return meta;
+  throw invalid(`Invalid Service Meta. The key "${environmentKey}" ${environmentProblem(name)}.`);
 }
 
 function parseWeights(fields: Fields, areGiven: boolean): ConsulService['weights'] {

@@ -2,7 +2,7 @@
 
 import { completeChecks } from '../model/checks/check-schemas.ts';
 import type { ConsulCheck, HostedRegistration } from '../model/compat.ts';
-import { environmentIn } from '../model/consul/meta.ts';
+import { standardEnvironmentIn } from '../model/consul/meta.ts';
 import { hashOf } from '../model/consul/native-names.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
@@ -78,7 +78,7 @@ export function registrationOfNode(
   const weights = { passing: 1, warning: 1 };
   const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
   const { body, compat } = toRegistration({ ...service, ...own });
-  const environment = environmentIn(node.meta);
+  const environment = standardEnvironmentIn(node.meta);
   const { id } = nodeInstanceKey(agent);
   const metadata = {
     ...body.metadata,

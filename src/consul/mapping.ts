@@ -1,10 +1,11 @@
 import semver from 'semver';
 import type { Compat, ConsulCheck } from '../model/compat.ts';
-import { environmentIn } from '../model/consul/meta.ts';
+import { environmentIn, environmentKey } from '../model/consul/meta.ts';
 import { nativeId, nativeName } from '../model/consul/native-names.ts';
 import { nodeOf } from '../model/consul/shown-service.ts';
 import { minUpProblem } from '../model/drains/minimum-texts.ts';
 import { endpointText } from '../model/endpoints.ts';
+import { isFurther, suggestedEnvironment } from '../model/environment-names.ts';
 import { externalKey, nodeKey } from '../model/nodes/nodes.ts';
 import type { Metadata, Registration, RegistrationBody } from '../model/records.ts';
 import { checkInterface } from '../model/validation/interfaces.ts';
@@ -81,12 +82,14 @@ export function metaProblems(meta: ConsulDefinition['meta']): readonly string[] 
       if (mistaken === undefined) return [];
       return `The dependency ${JSON.stringify(mistaken.trim())} is not the name of a service. Separate names with commas.`;
     }
-    if (key !== 'environment' && /^env(ironment)?$/i.test(key) && !meta.environment?.trim()) {
+    if (key !== 'environment' && /^env(ironment)?$/i.test(key) && !meta.environment?.trim() && !kept.environment) {
       return `The key ${JSON.stringify(key)} sets no environment, so callers in every environment can reach the service. Use the key "environment".`;
     }
     if (Object.hasOwn(kept, key)) return [];
     if (key === 'environment') {
-      return `The environment ${JSON.stringify(value)} is unknown, so the service has no environment, and callers in every environment can reach it. Use development, staging or production.`;
+      const meant = suggestedEnvironment(value);
+      const further = isFurther(meant) ? `, or set the key "${environmentKey}" to "${meant}"` : '';
+      return `The environment ${JSON.stringify(value)} is unknown, so the service has no environment, and callers in every environment can reach it. Use development, staging or production${further}.`;
     }
     const rule = metadataSchema.safeParse({ [key]: value }).error?.issues[0]?.message;
     const cause = rule
@@ -100,8 +103,8 @@ export function metaProblems(meta: ConsulDefinition['meta']): readonly string[] 
 
 function metadataOf({ meta, tags }: Pick<ConsulDefinition, 'meta' | 'tags'>): Metadata {
   const environment = environmentIn(meta);
-  const entries = Object.entries({ ...meta, ...(environment && { environment }) }).filter(
-    ([key, value]) => metadataSchema.safeParse({ [key]: value }).success,
+  const entries = Object.entries({ ...meta, ...(environment && { environment }) }).filter(([key, value]) =>
+    key === 'environment' ? environment !== undefined : metadataSchema.safeParse({ [key]: value }).success,
   );
   const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
   // These keys decide who may change the instance and when, so they are kept however large the rest of `Meta` is.

@@ -9,6 +9,7 @@ import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type EventHistory, isFailure } from './event-history.ts';
 import { timesOf } from './event-index.ts';
 import { groupingChanges, toPastChange } from './grouped-changes.ts';
+import { visibleSideOf } from './visible-side.ts';
 import { concerns } from './watching.ts';
 
 /** A page with grouping ends after this many changes, even if they form fewer groups than the limit. */
@@ -92,7 +93,10 @@ export function wantedBy(query: HistoryQuery): (event: RegistryEvent) => boolean
   const filter = instanceFilterOf(query);
   const [sinceMs, untilMs] = timesOf(query);
   return (event) =>
-    sinceMs <= event.atMs && event.atMs < untilMs && (!types || types.includes(event.type)) && concerns(event, filter);
+    sinceMs <= event.atMs &&
+    event.atMs < untilMs &&
+    (!types || types.includes(visibleSideOf(event, filter).type)) &&
+    concerns(event, filter);
 }
 
 /**
@@ -105,7 +109,8 @@ export function* describingChanges(
   grouped: boolean,
   limit: number,
 ): Sliced<{ readonly changes: readonly PastChange[]; readonly taken: number }> {
-  const groups = yield* groupingChanges(events, grouped, limit);
+  const shown = events.map((event) => visibleSideOf(event, filter));
+  const groups = yield* groupingChanges(shown, grouped, limit);
   const changes: PastChange[] = [];
   for (const group of groups) {
     if (slice.isOver(longStep)) yield;

@@ -127,9 +127,11 @@ export interface ListingView<T> {
   readonly key: string;
   /** Whether the view selects the leader of the service, if the service has candidates. */
   readonly isForLeader?: boolean;
+  /** Returns the further environments that the labels of the view name. The view gets no instance of the others. */
+  furtherEnvironments?(): readonly string[];
   /**
    * @param origin converts the revision of an instance into an index (`consul/indexes.ts`)
-   * @param defaultEnvironment the member's option of that name, if the scope is one service
+   * @param defaultEnvironment that of the caller's token or of the member, if the scope is one service
    */
   make(instances: readonly Instance[], origin: IndexOrigin, defaultEnvironment?: Environment): Sliced<T>;
   bytesOf(made: T): number;

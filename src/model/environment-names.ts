@@ -50,7 +50,7 @@ export function isEnvironment(value: unknown): value is Environment {
   return isStandard(value) || isFurther(value);
 }
 
-function isStandard(value: unknown): value is StandardEnvironment {
+export function isStandard(value: unknown): value is StandardEnvironment {
   return value === 'production' || value === 'staging' || value === 'development';
 }
 

@@ -25,6 +25,7 @@ import type {
   WatchEvent,
 } from './records.ts';
 import type { Verdict } from './verdict.ts';
+import type { Visibility } from './visibility.ts';
 
 export type Consistency = 'linearizable' | 'stale';
 
@@ -87,6 +88,10 @@ export interface ServedOptions extends ReadOptions {
   readonly environments?: readonly string[] | undefined;
   /** If present, a write is limited to the node of its caller. */
   readonly onNode?: NodeLimit | undefined;
+  /** What the caller of a read sees. It is absent for the reads of the member itself and of writes, which see everything. */
+  readonly visibility?: Visibility | undefined;
+  /** A watch that continues from this revision or an earlier one starts over, because its token then saw other instances. */
+  readonly visibilityRevision?: number | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */
   readonly arrivedMs?: number | undefined;
   /**
@@ -297,6 +302,8 @@ export interface ReadResponse<T> {
    * greatest such age. It is absent if the read used no copy.
    */
   readonly copy_age?: number | undefined;
+  /** Present if the token may read only some services, so that the result omits all others. */
+  readonly filtered?: true | undefined;
 }
 
 export interface InstancePage {

@@ -52,6 +52,8 @@ export interface QueryResponse {
   readonly staleness?: number | undefined;
   /** Only the responses of lookups, lists and the catalog have this field of `ReadResponse`. */
   readonly copy_age?: number | undefined;
+  /** Only the responses of lookups, lists and the history have this field of `ReadResponse`. */
+  readonly filtered?: boolean | undefined;
 }
 
 export interface GetServiceResponse extends QueryResponse {
@@ -127,14 +129,15 @@ export function toReadRequest({ consistency, longPoll }: ReadOptions): WireReadR
   return { consistency, after_revision: longPoll?.after, wait: longPoll && longPoll.waitMs / 1_000 };
 }
 
-export function toQueryResponse({ revision, leader, staleness_ms, copy_age }: ReadResponse<unknown>): QueryResponse {
-  return { revision, leader, staleness: staleness_ms === null ? undefined : staleness_ms / 1_000, copy_age };
+export function toQueryResponse(response: ReadResponse<unknown>): QueryResponse {
+  const { revision, leader, staleness_ms, copy_age, filtered } = response;
+  return { revision, leader, staleness: staleness_ms === null ? undefined : staleness_ms / 1_000, copy_age, filtered };
 }
 
 export function fromQueryResponse<T>(response: QueryResponse, value: T): ReadResponse<T> {
-  const { revision, leader, staleness, copy_age } = response;
+  const { revision, leader, staleness, copy_age, filtered } = response;
   const staleness_ms = staleness === undefined ? null : Math.round(staleness * 1_000);
-  const read = { value, revision, leader: leader || null, staleness_ms };
+  const read = { value, revision, leader: leader || null, staleness_ms, ...(filtered && { filtered }) };
   // The sum of a Duration's seconds and nanoseconds can differ from the sent number in its last digits.
   return copy_age === undefined ? read : { ...read, copy_age: Math.round(copy_age * 1_000) / 1_000 };
 }

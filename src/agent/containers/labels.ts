@@ -4,7 +4,8 @@ import semver from 'semver';
 import { errorText } from '../../base/text/error-text.ts';
 import { parseMeta } from '../../consul/definitions.ts';
 import { metaProblems } from '../../consul/mapping.ts';
-import { environmentIn } from '../../model/consul/meta.ts';
+import { environmentIn, environmentKey } from '../../model/consul/meta.ts';
+import { environmentProblem, isFurther, longName } from '../../model/environment-names.ts';
 import type { InspectedContainer } from './engine.ts';
 import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 
@@ -75,10 +76,6 @@ export function withSharedLabels(wish: Wish, container: InspectedContainer): Wis
 }
 
 const metaRules: ReadonlyMap<string, string> = new Map([
-  [
-    'environment',
-    'must be development, staging or production. For a further environment, use one of these and add a tag.',
-  ],
   ['min_up', 'must be a whole number such as 2.'],
   ['dependencies', 'must have names of services, with commas between them.'],
 ]);
@@ -91,7 +88,8 @@ export function metaEntry(name: string, { key, value }: Label): readonly [string
   } catch (error) {
     throw wrongLabel(key, `cannot be stored. ${errorText(error)}`);
   }
-  const rule = metaRules.get(name);
+  if (name === 'environment' && isFurther(longName(value))) return [environmentKey, longName(value)];
+  const rule = name === 'environment' ? `${environmentProblem(value)}.` : metaRules.get(name);
   if (rule && metaProblems({ [name]: value }).length > 0) throw wrongLabel(key, rule);
   // An older member does not know `prod`, and would give the container no environment.
   return [

@@ -85,6 +85,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
   return {
     key: `query ${datacenter} ${JSON.stringify(query)}`,
     isForLeader: selector.isForLeader,
+    furtherEnvironments: () => selector.further,
     *make(instances, origin, defaultEnvironment) {
       const elections = electionsAmong(instances);
       const matches = matcherOf(selector, { elections, instances, defaultEnvironment });

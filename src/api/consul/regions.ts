@@ -39,6 +39,7 @@ export function readListing<T>(
     // An empty result from a named region has an age too.
     const ages = (isNamed ? [asked] : value.regions).map((name) => options.service.region(name)?.age ?? 0);
     setIndexHeaders(reply, listing, Math.round(1_000 * Math.max(0, ...ages)));
+    if (request.call.identity.readLimit) reply.header('x-consul-results-filtered-by-acls', 'true');
     return value;
   });
 }

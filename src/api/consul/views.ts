@@ -232,6 +232,7 @@ export function viewOf<T>(form: Form<T>, selection: ConsulSelection): ListingVie
   return {
     key: `${form.name} ${JSON.stringify(selection)}`,
     isForLeader: !!selection.tags?.length && selectorOfTags(selection.tags).isForLeader,
+    furtherEnvironments: () => selectorOfTags(selection.tags ?? []).further,
     *make(...read) {
       const { body, regions } = yield* encoding(form, selection, ...read);
       return { body: inOwnMemory(body), regions };

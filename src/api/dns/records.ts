@@ -6,7 +6,7 @@ import { endpointOf } from '../../model/endpoints.ts';
 import { maxWeight } from '../../model/maintenance.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isHosted } from '../../model/owners.ts';
-import { hasLeaderLabel } from '../../model/selector/selector.ts';
+import { hasLeaderLabel, selectorOfName } from '../../model/selector/selector.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
 import { type DnsTarget, findingTargets, hostForType, hostOf } from './targets.ts';
@@ -45,6 +45,7 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
   return {
     key: `dns ${type} ${domain.datacenter}.${domain.zone} ${JSON.stringify(name)}`,
     isForLeader: hasLeaderLabel(name.conditions),
+    furtherEnvironments: () => selectorOfName(name.conditions).further,
     *make(instances, _, defaultEnvironment) {
       const targets = yield* findingTargets(instances, name, domain.datacenter, defaultEnvironment);
       if (!targets) return null;

@@ -1,5 +1,6 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { scopeOfService } from '../../consul/members-alias.ts';
+import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { keyOfNode } from '../../model/compat.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Call } from '../call.ts';
@@ -112,7 +113,9 @@ class Lookup {
         const scope = scopeOfService(name.service, datacenter);
         const asked = this.#onlyPassing ? { ...name, onlyPassing: true } : name;
         const view = answersView(asked, servedTypes.has(type) ? type : '', domain);
-        return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
+        const read = () =>
+          andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
+        return this.#call.identity.readLimit ? unlessHidden(read) : read();
       }
       case 'node': {
         // A sync copies no nodes, so those of other regions have no names here.
@@ -152,6 +155,16 @@ class Lookup {
       if (negative?.code !== 'NOERROR') negative = response;
     }
     return negative;
+  }
+}
+
+/** A service that the caller's token may not read is answered like an unknown name. */
+async function unlessHidden(read: () => Eventually<Answers>): Promise<Answers> {
+  try {
+    return await read();
+  } catch (error) {
+    if (isBeyondReadLimit(error)) return null;
+    throw error;
   }
 }
 

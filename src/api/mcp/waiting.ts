@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { meantByName } from '../../model/consul/spellings.ts';
+import { isFurther } from '../../model/environment-names.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
@@ -22,7 +23,8 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
   // The counts must describe the region that `nearest` has chosen with the filters of the wait.
   const isChosenRegion = chosen && wanted.datacenter === nearestDatacenter;
   const datacenter = isChosenRegion ? chosen.datacenter : wanted.datacenter;
-  const found = await reader.run(operations.instances, { name, filter: datacenter ? { datacenter } : {} });
+  const filter = { ...(datacenter && { datacenter }), ...including(wanted.environment) };
+  const found = await reader.run(operations.instances, { name, filter });
   const { value: all } = found;
   const present = all.filter(({ metadata }) => isInEnvironment(metadata, wanted.environment));
   const counts = { ...versionsOf(present), ...copyAgeOf(found) };
@@ -34,6 +36,11 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
     similar_service: await similarService(reader, name),
     hint: `No instance of this service is registered${regionsPhraseOf(wanted)}. Check the name, or call wait_for again if the service is starting.`,
   };
+}
+
+/** Members of earlier releases refuse this filter, so it is sent only where it has an effect. */
+function including(environment: string | undefined): InstanceFilter {
+  return isFurther(environment) ? { include_environment: environment } : {};
 }
 
 async function instanceThatIsUp(

@@ -16,6 +16,8 @@ import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import { type Verdict, verdictsOf } from '../../model/verdict.ts';
+import { keyOfVisibility } from '../../model/visibility.ts';
+import { visibilityOf } from '../access/token-visibility.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
@@ -188,7 +190,9 @@ export function show<T extends object>(
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
 ): Eventually<void> {
-  const tag = entityTag(result.revision, question);
+  // The change of a token takes no revision, but can change the result.
+  const seen = keyOfVisibility(visibilityOf(request.call.identity));
+  const tag = entityTag(result.revision, seen || result.filtered ? [question, seen] : question);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.
   reply.header('etag', tag).header('cache-control', 'no-cache');
@@ -220,8 +224,9 @@ export function sendJson<T extends object>(
 }
 
 export function sayHowFresh(reply: RestReply, result: ReadResponse<unknown>): void {
-  const { revision, leader, staleness_ms, copy_age } = result;
+  const { revision, leader, staleness_ms, copy_age, filtered } = result;
   reply.header('x-manifest-index', revision);
+  if (filtered) reply.header('x-manifest-filtered', 'true');
   if (leader !== null) reply.header('x-manifest-leader', leader);
   if (staleness_ms !== null) reply.header('x-manifest-staleness-ms', staleness_ms);
   if (copy_age !== undefined) reply.header('x-manifest-copy-age-ms', Math.round(copy_age * 1_000));
@@ -233,7 +238,7 @@ export function notRegistered(reply: RestReply, result: ReadResponse<unknown>, m
   return new RegistryError('service_not_found', message);
 }
 
-function narrowed({ datacenter, ...others }: InstanceFilter): string {
+function narrowed({ datacenter, include_environment: _, ...others }: InstanceFilter): string {
   const names = conditions(others).map(([name]) => name);
   return (
     regionsPhraseOf({ datacenter }) + (names.length === 0 ? '' : ` that meets the conditions on ${names.join(', ')}`)

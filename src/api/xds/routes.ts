@@ -1,6 +1,7 @@
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
+import { selectorOfName } from '../../model/selector/selector.ts';
 import { type CallPolicy, commonPolicy, policyIn } from '../../model/xds/call-policy.ts';
 import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
 import type { AssignmentOptions } from './assignments.ts';
@@ -129,6 +130,7 @@ export class Routes {
 function viewOf(text: string, name: XdsName): ListingView<CallPolicy> {
   return {
     key: `xds-route ${text}`,
+    furtherEnvironments: () => selectorOfName(name.conditions).further,
     *make(instances, _, defaultEnvironment) {
       const isSelected = matcherOfName(name, instances, defaultEnvironment);
       let policy: CallPolicy | undefined;

@@ -1,16 +1,26 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
-import { collecting, mapped } from '../../base/lazy-list.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
-import type { Sliced } from '../../base/slices.ts';
+import { type Sliced, slice } from '../../base/slices.ts';
+import { nodeInstanceKey } from '../../consul/hosted-registration.ts';
 import type { Listing, ListingScope, ListingView, ServiceScope } from '../../model/compat.ts';
 import { indexOfRevision, revisionOfIndex } from '../../model/consul/indexes.ts';
+import { allEnvironments } from '../../model/environment-names.ts';
+import type { InstanceHeader } from '../../model/instance-header.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { ChangeType } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { LongPoll, ServedOptions } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
+import {
+  hidesAny,
+  isVisible,
+  keyOfVisibility,
+  naming,
+  type Visibility,
+  withVisibility,
+} from '../../model/visibility.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { instanceOf } from '../../registry/catalog/packed-registration.ts';
@@ -47,6 +57,38 @@ function ignoresStatus(scope: ListingScope): boolean {
   return scope.of === 'registrations' && scope.datacenter !== nearestDatacenter;
 }
 
+/** Only the visible instances are parsed. */
+function* collectingVisible(
+  lists: readonly Iterable<InstanceHeader>[],
+  visibility: Visibility | undefined,
+): Sliced<readonly Instance[]> {
+  const instances: Instance[] = [];
+  for (const list of lists) {
+    for (const header of list) {
+      if (isVisible(visibility, header.registration)) instances.push(instanceOf(header));
+      if (slice.isOver()) yield;
+    }
+  }
+  return instances;
+}
+
+function* readingService(
+  scope: ServiceScope,
+  catalogs: readonly ReadonlyCatalog[],
+  visibility: Visibility | undefined,
+): Sliced<readonly Instance[]> {
+  const { name, standIn, distinctName } = scope;
+  const [ofName = [], ofOther = []] = servicesIn(scope).map((service) =>
+    catalogs.map((each) => each.service(service)?.sortedHeaders() ?? []),
+  );
+  const own = yield* collectingVisible(distinctName === undefined ? ofName : [...ofName, ...ofOther], visibility);
+  if (own.length > 0 || standIn === undefined || distinctName !== undefined) return own;
+  return (yield* collectingVisible(ofOther, visibility)).map((instance) => ({
+    ...instance,
+    registration: { ...instance.registration, name },
+  }));
+}
+
 /**
  * Serves the reads of DNS, xDS and Consul's API. Their clients repeat the same queries, so each response is cached until
  * its Consul index changes.
@@ -78,16 +120,21 @@ export class Listings {
       return Promise.reject(unavailable(reason));
     }
     if (!options.longPoll && this.#readiness.isReady(options)) return this.#respond(scope, view, options);
-    return this.#wait(scope, options).then(() => this.#respond(scope, view, options));
+    return this.#wait(scope, view, options).then(() => this.#respond(scope, view, options));
   }
 
-  async #wait(scope: ListingScope, options: ServedOptions): Promise<void> {
+  async #wait(scope: ListingScope, view: ListingView<unknown>, options: ServedOptions): Promise<void> {
     await this.#readiness.ready(options);
-    if (options.longPoll) await this.#longPoll(scope, options.longPoll, options);
+    if (options.longPoll) await this.#longPoll(scope, view, options.longPoll, options);
     await this.#context.scheduler.turn('request', options.client);
   }
 
-  async #longPoll(scope: ListingScope, longPoll: LongPoll, options: ServedOptions): Promise<void> {
+  async #longPoll(
+    scope: ListingScope,
+    view: ListingView<unknown>,
+    longPoll: LongPoll,
+    options: ServedOptions,
+  ): Promise<void> {
     const { position } = this.#context.state;
     const { revision } = position;
     // The query returns at once if its index is outdated, or if it is from the future and so belongs to another
@@ -102,7 +149,8 @@ export class Listings {
       ...(datacenter && { datacenter }),
     };
     const types = this.#waitsThroughStatus(scope) ? withoutStatus : undefined;
-    await this.#watching.longPoll(filter, { ...longPoll, after: revision }, options, types);
+    const shown = withVisibility(filter, this.#visibilityOf(scope, view, options.visibility));
+    await this.#watching.longPoll(shown, { ...longPoll, after: revision }, options, types);
   }
 
   #indexOf(scope: ListingScope): number {
@@ -141,9 +189,14 @@ export class Listings {
   #respond<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
     const subject =
       'name' in scope ? `${scope.name} ${scope.standIn ?? scope.distinctName ?? ''}` : 'key' in scope ? scope.key : '';
-    const key = `${scope.of}\n${subject}\n${datacenterIn(scope) ?? ''}\n${view.key}`;
+    const { visibility } = options;
+    const seen = keyOfVisibility(
+      visibility,
+      visibility?.limit && scope.of === 'service' ? servicesIn(scope) : undefined,
+    );
+    const key = `${seen}\n${scope.of}\n${subject}\n${datacenterIn(scope) ?? ''}\n${view.key}`;
     const stalenessMs = this.#readiness.stalenessMs(options);
-    const made = () => this.#made(key, scope, view);
+    const made = () => this.#made(key, scope, view, visibility);
     const kept = this.#kept.get(key);
     const isKept = kept?.index === this.#indexOf(scope);
     const reserving = options.reserve?.(isKept ? kept.bytes : memoryOfRecords(this.#sizeOf(scope), this.#quotas.used));
@@ -154,12 +207,12 @@ export class Listings {
     }));
   }
 
-  #made<T>(key: string, scope: ListingScope, view: ListingView<T>): Eventually<Made> {
+  #made<T>(key: string, scope: ListingScope, view: ListingView<T>, ofCaller: Visibility | undefined): Eventually<Made> {
     const index = this.#indexOf(scope);
     const [kept, inProgress] = [this.#kept.get(key), this.#inProgress.get(key)];
     if (kept?.index === index) return kept;
     if (inProgress?.index === index) return inProgress.made;
-    const made = andThen(this.#context.scheduler.inSlices(this.#making(scope, view)), (value) => {
+    const made = andThen(this.#context.scheduler.inSlices(this.#making(scope, view, ofCaller)), (value) => {
       const result = { index, value, bytes: view.bytesOf(value) };
       this.#kept.set(key, result);
       return result;
@@ -169,30 +222,41 @@ export class Listings {
     return made.finally(() => this.#inProgress.get(key)?.made === made && this.#inProgress.delete(key));
   }
 
-  /** Builds a response in slices. The first slice fixes the instances, so later changes do not affect the response. */
-  *#making<T>(scope: ListingScope, view: ListingView<T>): Sliced<T> {
-    const { catalog, position } = this.#context.state;
-    const environment = scope.of === 'service' ? this.#context.settings.defaultEnvironment : undefined;
-    const make = (instances: readonly Instance[]) => view.make(instances, position, environment);
-    if ('key' in scope) {
-      const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
-      return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));
+  /** Returns what a listing shows to a caller. It depends only on the cache key and on the member's options. */
+  #visibilityOf(
+    scope: ListingScope,
+    view: ListingView<unknown>,
+    ofCaller: Visibility | undefined,
+  ): Visibility | undefined {
+    if (!ofCaller) return undefined;
+    if (scope.of !== 'agent') {
+      const { defaultEnvironment = this.#context.settings.defaultEnvironment } = ofCaller;
+      return naming(ofCaller, [defaultEnvironment, ...(view.furtherEnvironments?.() ?? [])]);
     }
-    if (scope.of === 'service') return yield* make(yield* this.#reading(scope));
-    return yield* make(yield* collecting(this.#catalogsOf(scope).map((each) => mapped(each.frozen(), instanceOf))));
+    // An agent reads its own instances back, including those that its programs have registered with other tokens.
+    const [agent = ''] = scope.key.split(' ');
+    const isOwnNode = ofCaller.limit?.nodeId === nodeInstanceKey(agent).id;
+    return isOwnNode ? undefined : naming(ofCaller, [allEnvironments]);
   }
 
-  *#reading(scope: ServiceScope): Sliced<readonly Instance[]> {
-    const { name, standIn, distinctName } = scope;
-    const reading = (service: string) =>
-      collecting(this.#catalogsOf(scope).map((each) => each.service(service)?.sorted() ?? []));
-    const own = yield* reading(name);
-    if (distinctName !== undefined) return own.concat(yield* reading(distinctName));
-    if (own.length > 0 || standIn === undefined) return own;
-    return (yield* reading(standIn)).map((instance) => ({
-      ...instance,
-      registration: { ...instance.registration, name },
-    }));
+  /** Builds a response in slices. The first slice fixes the instances, so later changes do not affect the response. */
+  *#making<T>(scope: ListingScope, view: ListingView<T>, ofCaller: Visibility | undefined): Sliced<T> {
+    const { catalog, position } = this.#context.state;
+    const catalogs = this.#catalogsOf(scope);
+    const visibility = this.#visibilityOf(scope, view, ofCaller);
+    const hasFurther = catalogs.some(({ hasFurtherEnvironments }) => hasFurtherEnvironments);
+    const hiding = visibility && hidesAny(visibility, hasFurther) ? visibility : undefined;
+    if ('key' in scope) {
+      const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
+      const instances = leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []);
+      return yield* view.make(yield* collectingVisible([instances], hiding), position);
+    }
+    if (scope.of !== 'service') {
+      const rows = catalogs.map((each) => each.frozen());
+      return yield* view.make(yield* collectingVisible(rows, hiding), position);
+    }
+    const environment = ofCaller?.defaultEnvironment ?? this.#context.settings.defaultEnvironment;
+    return yield* view.make(yield* readingService(scope, catalogs, hiding), position, environment);
   }
 
   /** A change of status can end a leadership, and so change the tags of a service with candidates. */

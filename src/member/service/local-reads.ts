@@ -12,6 +12,7 @@ import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
+import { allEnvironments } from '../../model/environment-names.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Instance } from '../../model/machine.ts';
@@ -33,6 +34,7 @@ import type {
   ReadResponse,
   ServedOptions,
 } from '../../model/service.ts';
+import { hidesAny, naming, type VisibleFilter, visibilityOfLookup, withVisibility } from '../../model/visibility.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import { makingGraph } from '../../views/graph.ts';
@@ -117,18 +119,23 @@ export class LocalReads {
   ): Eventually<ReadResponse<readonly InstanceRecord[]>> {
     const options = this.#optionsFor(filter, given);
     if (filter.datacenter !== undefined || filter.source !== undefined)
-      return this.#getFromRegions(name, filter, options);
+      return this.#getFromRegions(name, ofLookup(filter, options), options);
     const bytes = () =>
       this.#memoryOf(filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1);
     const look = (requester: Requester) => {
       const { revision, leader } = this.position();
       const staleness_ms = this.#readiness.stalenessMs(options);
-      const selecting = this.#scheduler.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
+      const { catalog } = this.#context.state;
+      // Most lookups have nothing to hide, and save the copy of their filter.
+      const hides = options.visibility && hidesAny(options.visibility, !!catalog.service(name)?.furtherEnvironments);
+      const shown = hides ? ofLookup(filter, options) : filter;
+      const selecting = this.#scheduler.inSlices(catalog.selectingOf(name, shown), requester);
       const records = andThen(selecting, (found) => this.#scheduler.inSlices(makingRecords(found), requester));
-      return andThen(records, (value) => ({ value, revision, leader, staleness_ms }));
+      return andThen(records, (value) => marked({ value, revision, leader, staleness_ms }, options));
     };
     if (options.longPoll || !this.#readiness.isReady(options)) {
-      return this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytes, 'request').then(look);
+      const awaited = () => ofLookup({ ...filter, services: [name] }, options);
+      return this.#turnToSearch(awaited, options, bytes, 'request').then(look);
     }
     const requester = this.#requesterOf(options);
     const reserving = options.reserve?.(bytes());
@@ -160,7 +167,7 @@ export class LocalReads {
       offset = 0,
       cursor,
       ...filter
-    } = normalized(query, this.#context.settings.datacenter);
+    } = normalized(ofLookup(query, options), this.#context.settings.datacenter);
     const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
     const bytes = () => this.#memoryOfList(filter, limit, offset);
     if (filter.datacenter !== undefined || filter.source !== undefined) await this.#prepareRegions(filter, options);
@@ -255,7 +262,9 @@ export class LocalReads {
   }
 
   async history(asked: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
-    const query = normalizedForEvents(asked, this.#context.settings.datacenter);
+    // The history is a report, so it shows all environments that the token may see.
+    const visibility = options.visibility && naming(options.visibility, [allEnvironments]);
+    const query = normalizedForEvents(withVisibility(asked, visibility), this.#context.settings.datacenter);
     const isAwaited = query.cluster_events ? (event: ClusterEvent) => concerns(event, query) : undefined;
     await this.#longPoll(() => instanceFilterOf(query), options, isAwaited, query.types);
     await this.#readiness.ready(options);
@@ -304,9 +313,9 @@ export class LocalReads {
   async capabilities(query: CapabilityQuery, options: ServedOptions = {}): Promise<ReadResponse<InstanceRecord[]>> {
     const bytes = () => this.#memoryOfSearch() + this.#memoryOf(query.limit);
     const response = await this.#share(this.#tasks, bytes, options);
-    const finding = response.value.finding(this.#context.state.catalog, query);
+    const finding = response.value.finding(this.#context.state.catalog, ofLookup(query, options));
     const found = await this.#scheduler.inSlices(finding, this.#requesterOf(options));
-    return { ...response, value: found.map((instance) => toRecord(instance)) };
+    return marked({ ...response, value: found.map((instance) => toRecord(instance)) }, options);
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
@@ -361,7 +370,7 @@ export class LocalReads {
   watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
   watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<StreamedEvent> {
-    return this.#watching.watch(query, this.#optionsFor(query, options));
+    return this.#watching.watch(ofLookup(query, options), this.#optionsFor(query, options));
   }
 
   #optionsFor({ leader }: InstanceFilter, options: ServedOptions): ServedOptions {
@@ -449,8 +458,25 @@ export class LocalReads {
 
   #answer<T>(value: T, options: ServedOptions): ReadResponse<T> {
     const { revision, leader } = this.position();
-    return { value, revision, leader, staleness_ms: this.#readiness.stalenessMs(options) };
+    return marked({ value, revision, leader, staleness_ms: this.#readiness.stalenessMs(options) }, options);
   }
+}
+
+/** Adds the visibility of a lookup to its filter. */
+function ofLookup<Filter extends InstanceFilter>(
+  filter: Filter,
+  { visibility }: ServedOptions,
+): Filter & VisibleFilter {
+  return withVisibility(filter, visibility && visibilityOfLookup(visibility, filter));
+}
+
+/** The mark depends only on the token, so it does not tell whether a hidden instance exists. */
+function marked<T>(
+  response: { -readonly [Key in keyof ReadResponse<T>]: ReadResponse<T>[Key] },
+  options: ServedOptions,
+): ReadResponse<T> {
+  if (options.visibility?.limit) response.filtered = true;
+  return response;
 }
 
 function* makingRecords(instances: readonly Instance[]): Sliced<InstanceRecord[]> {

@@ -2,6 +2,7 @@ import { andThen } from '../../base/eventually.ts';
 import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
 import type { NextEvents } from '../../history/history.ts';
 import { statusGroupAt } from '../../history/status-groups.ts';
+import { visibleSideOf } from '../../history/visible-side.ts';
 import { toChangeEvent } from '../../history/watching.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { RegistryError } from '../../model/errors.ts';
@@ -51,8 +52,8 @@ const eventsPerTurn = 20;
 const bytesPerTopic = 400;
 
 /** Returns whether an event has one of the types. An event that is no longer in memory counts as a match. */
-function isOfTypes(event: RegistryEvent | undefined, types: readonly ChangeType[] | undefined): boolean {
-  return !event || !types || types.includes(event.type);
+function isOfTypes(event: RegistryEvent | undefined, { filter }: Watch, types?: readonly ChangeType[]): boolean {
+  return !event || !types || types.includes(visibleSideOf(event, filter).type);
 }
 
 function outdated(): RegistryError {
@@ -101,6 +102,7 @@ export class Watching {
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
     const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
+    let startsOver = from !== undefined && from <= (options.visibilityRevision ?? -1);
     const waiter = new WatchWaiter(watch, this.#context.facilities.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, consul, ages, options);
@@ -110,7 +112,8 @@ export class Watching {
       while (!options.signal?.aborted) {
         if (watch.isBehind) await this.#context.scheduler.next({ client });
         // The result is awaited only if it is a promise, because an `await` for each event would cost CPU time.
-        const taken = watch.take();
+        const taken = startsOver ? null : watch.take();
+        startsOver = false;
         const next = taken instanceof Promise ? await taken : taken;
         if (!next) {
           // The watch waits for the scheduler, because thousands of watches can get here at once, and each searches the
@@ -180,8 +183,9 @@ export class Watching {
         groupedThrough = group.revision;
         yield group;
       } else {
-        const change = toChangeEvent(event, watch.filter);
-        yield showsConsul ? { ...change, record: withConsul(change.record, event.instance) } : change;
+        const shown = visibleSideOf(event, watch.filter);
+        const change = toChangeEvent(shown, watch.filter);
+        yield showsConsul ? { ...change, record: withConsul(change.record, shown.instance) } : change;
       }
       if (++delivered % eventsPerTurn === 0) await this.#context.scheduler.next(watch.watcher);
     }
@@ -273,7 +277,7 @@ export class Watching {
         if (watch.isBehind) await this.#context.scheduler.next({ client });
         const next = await watch.take();
         const leftMs = untilMs - this.#context.nowMs();
-        const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));
+        const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), watch, types));
         if (cluster?.take(Number.POSITIVE_INFINITY).some(({ event }) => isAwaited?.(event))) return;
         if (hasChanged || leftMs <= 0 || signal?.aborted) return;
         if (!watch.isBehind) await waiter.wait(untilMs);

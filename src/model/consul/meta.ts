@@ -1,8 +1,16 @@
-import { environmentOfWord } from '../environment-names.ts';
+import { environmentOfWord, parseEnvironment } from '../environment-names.ts';
 import type { Environment } from '../records.ts';
 
-/** Returns the environment that the `Meta` of a service or a node names, in any letter case. */
+/** The key of `Meta` that can name a further environment. The key `environment` cannot, because it accepts any text. */
+export const environmentKey = 'manifest_environment';
+
+/** Returns the environment that the `Meta` of a service names, in any letter case. */
 export function environmentIn(meta: Readonly<Record<string, string>> = {}): Environment | undefined {
+  return parseEnvironment(meta[environmentKey]?.trim()) ?? standardEnvironmentIn(meta);
+}
+
+/** Reads only the key `environment`. A node has no further environment, because the callers of its services must find it. */
+export function standardEnvironmentIn(meta: Readonly<Record<string, string>> = {}): Environment | undefined {
   return environmentOfWord(meta.environment?.trim() ?? '');
 }
 

@@ -2,13 +2,20 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentTexts } from '../../base/recent-map.ts';
 import { detached } from '../../base/text/own-copy.ts';
-import { hasInterface, type InstanceHeader, type MetadataHeader, type SharedFields } from '../instance-header.ts';
+import {
+  hasInterface,
+  type InstanceHeader,
+  type MetadataHeader,
+  type RegistrationHeader,
+  type SharedFields,
+} from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
 import type { InstanceFilter, MetadataValue } from '../service.ts';
 import { isServing } from '../traffic.ts';
+import { showsOwn, showsShared, type VisibleFilter } from '../visibility.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
 export function matches(instance: Instance, filter: InstanceFilter): boolean {
@@ -46,23 +53,26 @@ type MetadataCondition = 'environment' | 'dependency' | 'metadata' | 'tags';
 type SharedCondition = 'services' | 'source' | 'datacenter' | 'name' | 'interface' | 'version' | MetadataCondition;
 
 // Lookups and watches both use `matchesOwn` and `matchesShared`. A new filter fails to compile until one of them takes it.
+// `include_environment` is no condition: a member turns it into the `visibility` of the filter.
 null as unknown as keyof InstanceFilter satisfies OwnCondition | SharedCondition | 'include_environment';
 
 /** Tests the conditions in which instances with the same profile can differ. */
 export function matchesOwn(
-  registration: Pick<Registration, 'id'>,
+  registration: RegistrationHeader,
   status: FilterStatus,
   isLeader: boolean,
-  filter: Pick<InstanceFilter, OwnCondition>,
+  filter: Pick<VisibleFilter, OwnCondition | 'visibility'>,
 ): boolean {
+  if (filter.visibility && !showsOwn(filter.visibility, registration)) return false;
   if (filter.status !== undefined && filter.status !== status) return false;
   if (filter.leader !== undefined && filter.leader !== isLeader) return false;
   return filter.instance_id === undefined || filter.instance_id === registration.id;
 }
 
 /** Tests the conditions that the instances of one version of a service usually meet or miss together. */
-export function matchesShared(registration: SharedFields, filter: InstanceFilter): boolean {
+export function matchesShared(registration: SharedFields, filter: VisibleFilter): boolean {
   const { name, metadata } = registration;
+  if (filter.visibility && !showsShared(filter.visibility, registration)) return false;
   if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;

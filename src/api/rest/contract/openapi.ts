@@ -356,7 +356,7 @@ function addError(
     description: codes.map((code) => `${code}: ${meanings[code]}.`).join(' '),
     headers: headersOf([
       ...errorHeaders(httpStatus, codes),
-      ...(isFresh ? (['X-Manifest-Staleness-Ms', 'X-Manifest-Copy-Age-Ms'] as const) : []),
+      ...(isFresh ? (['X-Manifest-Staleness-Ms', 'X-Manifest-Copy-Age-Ms', 'X-Manifest-Filtered'] as const) : []),
     ]),
     content: {
       'application/json': {

@@ -174,6 +174,10 @@ export const responseHeaders = {
     schema: z.string().regex(/^\d+$/),
     description: 'Stale reads: maximum age of the response in milliseconds.',
   },
+  'X-Manifest-Filtered': {
+    schema: z.literal('true'),
+    description: 'Present if the token may read only some services, so that the response omits all others.',
+  },
   'X-Manifest-Cursor': { schema: z.string(), description: 'Cursor of the next page. Absent on the last page.' },
   'X-Total-Count': { schema: index, description: 'Number of results on all pages.' },
   Link: {

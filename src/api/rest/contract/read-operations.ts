@@ -14,6 +14,7 @@ const reads = {
   headers: ['If-None-Match'],
 } as const satisfies Partial<ApiEndpoint>;
 
+const lookupHeaders = ['X-Manifest-Copy-Age-Ms', 'X-Manifest-Filtered'] as const;
 const pageHeaders = ['X-Total-Count', 'X-Manifest-Cursor', 'Link', 'X-Manifest-Copy-Age-Ms'] as const;
 
 export const getCatalog = {
@@ -52,7 +53,7 @@ export const listInstances = {
     'fields',
     ...longPollParameters,
   ],
-  responses: readResponses('A page of instances.', 'ShownInstances', pageHeaders),
+  responses: readResponses('A page of instances.', 'ShownInstances', [...pageHeaders, 'X-Manifest-Filtered']),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { status: 'serving', tag: ['core'], limit: 100 },
 } as const satisfies ApiEndpoint;
@@ -67,7 +68,7 @@ export const getService = {
   description:
     'Returns an object if the service has one instance, and an array if it has several. Healthy instances come first.',
   query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
-  responses: readResponses('One instance or several.', 'OneOrMoreInstances', ['X-Manifest-Copy-Age-Ms']),
+  responses: readResponses('One instance or several.', 'OneOrMoreInstances', lookupHeaders),
   errors: ['not_found', 'service_not_found', 'rate_limit_exceeded'],
   example: { fields: ['interfaces', 'status'] },
 } as const satisfies ApiEndpoint;
@@ -81,7 +82,7 @@ export const getServiceInstances = {
   summary: 'List the instances of a service',
   description: 'Always returns an array. Healthy instances come first. The array is empty if there is no instance.',
   query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
-  responses: readResponses('The instances.', 'ShownInstances', ['X-Manifest-Copy-Age-Ms']),
+  responses: readResponses('The instances.', 'ShownInstances', lookupHeaders),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { version: '^2.1' },
 } as const satisfies ApiEndpoint;
@@ -95,7 +96,7 @@ export const getInstance = {
   summary: 'Get an instance',
   description: 'Returns one instance.',
   query: ['datacenter', 'consistency', 'fields'],
-  responses: readResponses('The instance.', 'ShownInstance', ['X-Manifest-Copy-Age-Ms']),
+  responses: readResponses('The instance.', 'ShownInstance', lookupHeaders),
   errors: ['not_found', 'service_not_found'],
 } as const satisfies ApiEndpoint;
 
@@ -174,7 +175,7 @@ export const getHistory = {
     'consistency',
     ...longPollParameters,
   ],
-  responses: readResponses('A page of changes.', 'History'),
+  responses: readResponses('A page of changes.', 'History', ['X-Manifest-Filtered']),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { service: ['billing'], grouped: true },
 } as const satisfies ApiEndpoint;
@@ -218,7 +219,7 @@ export const findCapabilities = {
     'Ranks the services that are up by their names, descriptions, tags and tools, and returns one instance of each.',
   query: ['task', 'interface', 'version', 'environment', 'limit', 'consistency'],
   limit: searchLimit.default(defaultCapabilityLimit),
-  responses: readResponses('One instance of each service, best first.', 'ShownInstances'),
+  responses: readResponses('One instance of each service, best first.', 'ShownInstances', ['X-Manifest-Filtered']),
   example: { task: 'invoice' },
 } as const satisfies ApiEndpoint;
 
@@ -282,7 +283,7 @@ export const getPrometheusTargets = {
   summary: 'List targets for Prometheus',
   description: `Use this URL in http_sd_configs. Each instance with a REST interface is a target. Its labels are __meta_manifest_service, _instance_id, _version, _status, _environment, _region, _owner, _datacenter (only for the copy of an instance in another region), _tags (with a comma before and after each tag) and _metadata_KEY (characters other than letters, digits and _ become _). To change the scheme and path of the metrics, set ${scrapeKeys.scheme} and ${scrapeKeys.path} in the metadata. If the registry cannot confirm the list, it responds with a stale read. With consistency=linearizable it responds with 503 instead, and Prometheus keeps its targets.`,
   query: [...instanceFilters, ...serviceFilters, 'consistency'],
-  responses: readResponses('The targets.', 'PrometheusTargets', ['X-Manifest-Copy-Age-Ms']),
+  responses: readResponses('The targets.', 'PrometheusTargets', lookupHeaders),
   errors: ['not_found'],
   example: { environment: 'production' },
 } as const satisfies ApiEndpoint;
