@@ -12,6 +12,7 @@ import {
   type PeriodKind,
   type StoredCallReport,
 } from '../model/causes/call-reports.ts';
+import type { InstanceHeader } from '../model/instance-header.ts';
 import type { Environment } from '../model/records.ts';
 import { FailingPeriods } from './failing-periods.ts';
 
@@ -43,7 +44,7 @@ export interface ReportSender {
 /** A call report as members keep and exchange it. An empty text stands for an absent one. */
 export interface GossipedCallReport
   extends ReportSender,
-    Omit<StoredCallReport, 'caller' | 'lease_id' | 'failure' | 'unsent' | 'shortage'> {
+    Omit<StoredCallReport, 'caller' | 'calledIn' | 'lease_id' | 'failure' | 'unsent' | 'shortage'> {
   readonly callerName: string;
   readonly callerId: string;
   readonly environment: string;
@@ -53,7 +54,13 @@ export interface GossipedCallReport
   readonly shortage?: string;
 }
 
+/** Each member finds the environment of the called instance in its own catalog. */
+type KeptCallReport = GossipedCallReport & Pick<StoredCallReport, 'calledIn'>;
+
+type FindInstance = (name: string, id: string) => InstanceHeader | null | undefined;
+
 const changingFields = [
+  'calledIn',
   'address',
   'client',
   'sender',
@@ -73,18 +80,23 @@ const shares = ['client', 'sender', 'callerName', 'name'] as const;
 /** The order in which one sender's gossip is sent. A change is the beginning or the end of an alarm. */
 const ranks = { change: 0, failure: 1, other: 2, repetition: 3 } as const;
 
-type Index = Map<string, Set<GossipedCallReport>>;
+type Index = Map<string, Set<KeptCallReport>>;
 
 /** Remembers what callers have reported to this member, and what the other members have passed on. */
 export class CallReportStore implements CallReports {
-  readonly #all = new Map<string, GossipedCallReport>();
+  readonly #all = new Map<string, KeptCallReport>();
   readonly #byService: Index = new Map();
   /** The key is the id of the caller, which callers of several services can share. */
   readonly #byCaller: Index = new Map();
   /** The rank of each call report that this member has yet to send, with the longest waiting first. */
-  readonly #gossip = new Map<GossipedCallReport, number>();
+  readonly #gossip = new Map<KeptCallReport, number>();
   readonly #periods = new FailingPeriods();
+  readonly #find: FindInstance;
   #sweptMs = 0;
+
+  constructor(find: FindInstance = () => undefined) {
+    this.#find = find;
+  }
 
   services(): Iterable<string> {
     return [...this.#byService.keys()];
@@ -143,7 +155,7 @@ export class CallReportStore implements CallReports {
   /** Returns the call reports for this member's next report to the others. Those that do not fit wait for a later one. */
   takeGossip(nowMs: number): readonly GossipedCallReport[] {
     this.#tidy(nowMs);
-    const byRank: GossipedCallReport[][] = [];
+    const byRank: KeptCallReport[][] = [];
     this.#gossip.forEach((rank, each) => {
       byRank[rank] ??= [];
       byRank[rank].push(each);
@@ -154,7 +166,8 @@ export class CallReportStore implements CallReports {
     for (const each of unsent.concat(byRank.slice(ranks.repetition).flat())) {
       bytes += wireBytesOf(each);
       if (bytes > maxGossipBytes) break;
-      taken.push({ ...each });
+      const { calledIn: _, ...gossiped } = each;
+      taken.push(gossiped);
       const next = Math.max(ranks.repetition, (this.#gossip.get(each) ?? 0) + 1);
       if (next < ranks.other + sendings && taken.length <= maxRepeated) this.#gossip.set(each, next);
       else this.#gossip.delete(each);
@@ -178,18 +191,22 @@ export class CallReportStore implements CallReports {
   }
 
   /** Changes a known call report in place. Thousands of new long-lived objects would make V8 enlarge its heap. */
-  #put(key: string, given: GossipedCallReport): GossipedCallReport {
+  #put(key: string, heard: GossipedCallReport): KeptCallReport {
     const known = this.#all.get(key);
+    const listed = this.#find(heard.name, heard.id);
+    // The id can have returned in another environment.
+    const isCalled = listed && (listed.leaseId === heard.leaseId || !known);
+    const given = { ...heard, calledIn: isCalled ? (listed.registration.metadata.environment ?? '') : known?.calledIn };
     if (given.failures > 0 && given.atMs > (known?.atMs ?? -1)) this.#periods.note(toStoredReport(given));
-    if (given.unsent && given.reportedMs > (known?.reportedMs ?? -1)) this.#periods.noteUnsent(toStoredReport(given));
+    if (given.reportedMs > (known?.reportedMs ?? -1)) this.#periods.noteLatest(toStoredReport(given));
     if (known) {
       for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
       return known;
     }
     const kept = { ...given };
     this.#all.set(key, kept);
-    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<GossipedCallReport>()).add(kept));
-    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<GossipedCallReport>()).add(kept));
+    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<KeptCallReport>()).add(kept));
+    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<KeptCallReport>()).add(kept));
     return kept;
   }
 
@@ -260,7 +277,7 @@ function wireBytesOf(callReport: GossipedCallReport): number {
   return textFields.reduce((sum, field) => sum + callReport[field].length, 64);
 }
 
-function toStoredReport(shared: GossipedCallReport): StoredCallReport {
+function toStoredReport(shared: KeptCallReport): StoredCallReport {
   const { callerName, callerId, environment, name, id, leaseId, calls, failures, address, atMs, sinceMs } = shared;
   const caller = { name: callerName, id: callerId, environment: (environment || undefined) as Environment | undefined };
   const failure = callFailures.find((kind) => kind === shared.failure);
@@ -276,6 +293,7 @@ function toStoredReport(shared: GossipedCallReport): StoredCallReport {
     unsent,
     shortage,
     address,
+    calledIn: shared.calledIn,
     atMs,
     sinceMs,
     reportedMs,

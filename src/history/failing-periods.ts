@@ -6,6 +6,7 @@ import {
   hasGrown,
   hasMostlyFailed,
   isRepeated,
+  isSameLink,
   leastFailures,
   type PeriodKind,
   type StoredCallReport,
@@ -14,6 +15,9 @@ import {
 /** These limits apply to each kind of period. */
 const maxPeriods = 2_000;
 const maxOfService = 200;
+
+/** An instance that has failed counts as answering only after this time without a failure. */
+const recoveredMs = 60_000;
 
 type Period = { -readonly [Field in keyof FailingPeriod]: FailingPeriod[Field] };
 
@@ -28,20 +32,17 @@ class Periods {
 
   /** Adds a report to the latest period that it continues, or opens a period. */
   note(callReport: StoredCallReport, kind: PeriodKind): void {
-    const { name, id, lease_id, caller, atMs, calls, failures, failure } = callReport;
+    const { name, id, lease_id, caller, calledIn, atMs, calls, failures, failure } = callReport;
     const sinceMs = kind === 'instance' || kind === 'service' ? callReport.sinceMs : atMs;
     const open = this.of(name).findLast(
-      (each) =>
-        each.caller.name === caller.name &&
-        each.caller.environment === caller.environment &&
-        (kind !== 'instance' || (each.id === id && each.lease_id === lease_id)),
+      (each) => isSameLink(each, callReport) && (kind !== 'instance' || (each.id === id && each.lease_id === lease_id)),
     );
     if (open && sinceMs - open.atMs < currentMs && !(kind === 'instance' && hasGrown(open, callReport))) {
       open.sinceMs = Math.min(open.sinceMs, sinceMs);
       open.atMs = Math.max(open.atMs, atMs);
       open.calls += calls;
       open.failures += failures;
-    } else this.#open(name, { caller, id, lease_id, sinceMs, openedMs: atMs, atMs, calls, failures, failure });
+    } else this.#open(name, { caller, calledIn, id, lease_id, sinceMs, openedMs: atMs, atMs, calls, failures, failure });
   }
 
   /** Forgets the services whose calls have not failed since a time. An outage that lasts keeps its whole past. */
@@ -80,6 +81,7 @@ export class FailingPeriods {
     service: new Periods(),
     some: new Periods(),
     unsent: new Periods(),
+    answers: new Periods(),
   } as const;
 
   of(service: string, kind: PeriodKind): readonly FailingPeriod[] {
@@ -98,8 +100,12 @@ export class FailingPeriods {
     this.#byKind.service.note(callReport, 'service');
   }
 
-  noteUnsent(callReport: StoredCallReport): void {
-    this.#byKind.unsent.note({ ...callReport, atMs: callReport.reportedMs }, 'unsent');
+  /** Takes each report once, for what it says besides the failures. */
+  noteLatest(callReport: StoredCallReport): void {
+    const { calls, failures, unsent, atMs, reportedMs } = callReport;
+    const hasAnswered = failures === 0 ? calls > 0 : reportedMs - atMs >= recoveredMs;
+    const kind = unsent ? 'unsent' : hasAnswered && 'answers';
+    if (kind) this.#byKind[kind].note({ ...callReport, atMs: reportedMs }, kind);
   }
 
   forgetBefore(atMs: number): void {

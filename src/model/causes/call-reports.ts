@@ -62,6 +62,8 @@ export interface StoredCallReport extends InstanceCalls {
   readonly caller: CallingService;
   /** The address from which the report came. */
   readonly address: string;
+  /** The environment of the called instance, or '' if it has none. It is absent if the instance left before any report. */
+  readonly calledIn?: string | undefined;
   readonly atMs: number;
   /** When the first of the successive reports arrived in which at least half of the calls had failed, or else `atMs`. */
   readonly sinceMs: number;
@@ -74,12 +76,19 @@ export interface StoredCallReport extends InstanceCalls {
  * - `service`: most calls to any one instance of the service fail.
  * - `some`: any calls to the service fail.
  * - `unsent`: a shortage of the caller keeps it from sending calls to the service.
+ * - `answers`: some instance answers all calls, while others fail.
  */
-export type PeriodKind = 'instance' | 'service' | 'some' | 'unsent';
+export type PeriodKind = 'instance' | 'service' | 'some' | 'unsent' | 'answers';
 
-/** Successive reports with failures, from the callers of one service. The counts are sums, and the rest is from the first. */
+/**
+ * Successive reports from the callers of one service about one environment of another. The counts are sums, and the rest is
+ * from the first report.
+ */
 export interface FailingPeriod
-  extends Pick<StoredCallReport, 'caller' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs'> {
+  extends Pick<
+    StoredCallReport,
+    'caller' | 'calledIn' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs'
+  > {
   /** When the first and the latest of these reports arrived. The failures can be older than `openedMs`, at another rate. */
   readonly openedMs: number;
   readonly atMs: number;
@@ -93,6 +102,17 @@ export const leastFailures = 5;
 
 export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls' | 'failures'>): boolean {
   return failures > 0 && 2 * failures >= calls;
+}
+
+type Link = Pick<StoredCallReport, 'caller' | 'calledIn'>;
+
+/** A caller without an environment reaches several environments of a service, and each of them has its own past. */
+export function isSameLink(one: Link, other: Link): boolean {
+  return (
+    one.caller.name === other.caller.name &&
+    one.caller.environment === other.caller.environment &&
+    one.calledIn === other.calledIn
+  );
 }
 
 export function isRepeated({ atMs, sinceMs }: StoredCallReport): boolean {

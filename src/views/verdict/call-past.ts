@@ -37,7 +37,7 @@ interface Step {
   readonly isAlone: boolean;
 }
 
-type Run = Pick<FailingPeriod, 'caller' | 'id' | 'lease_id' | 'sinceMs'>;
+type Run = Pick<FailingPeriod, 'caller' | 'calledIn' | 'id' | 'lease_id' | 'sinceMs'>;
 
 const isSameCaller = ({ caller: one }: Run, { caller: other }: Run): boolean =>
   one.name === other.name && one.environment === other.environment;
@@ -95,23 +95,25 @@ export class CallPast {
   }
 
   /** Returns the periods of the present callers, without those at an instance of another environment. */
-  periods(kind: 'instance' | 'service'): readonly FailingPeriod[] {
+  periods(kind: PeriodKind): readonly FailingPeriod[] {
     this.#periods[kind] ??= this.#read(kind);
     return this.#periods[kind];
   }
 
   #read(kind: PeriodKind): readonly FailingPeriod[] {
     const listed = this.#records.catalog.service(this.#service);
-    const instanceOf = ({ id }: Run) => listed?.headerOf(id) ?? this.#departed().get(id);
-    const environmentOf = (run: Run) => instanceOf(run)?.registration.metadata.environment;
+    const environmentOf = ({ id, calledIn }: Run): string | undefined => {
+      const instance = calledIn === undefined && (listed?.headerOf(id) ?? this.#departed().get(id));
+      return instance ? (instance.registration.metadata.environment ?? '') : calledIn;
+    };
     const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;
     const [callers, environments] = [new Set(this.#current.map(keyOf)), new Set(this.#current.map(environmentOf))];
     return (this.#records.calls?.callReports.periodsOf(this.#service, kind) ?? []).filter(
-      (each) => callers.has(keyOf(each)) && (!instanceOf(each) || environments.has(environmentOf(each))),
+      (each) => callers.has(keyOf(each)) && (environmentOf(each) === undefined || environments.has(environmentOf(each))),
     );
   }
 
-  /** Returns the instances that have recently left, by their ids. One caller can call several environments. */
+  /** Returns the instances that have recently left, by their ids. The first report about one of them can arrive after that. */
   #departed(): ReadonlyMap<string, InstanceHeader> {
     if (this.#removed) return this.#removed;
     this.#removed = new Map();

@@ -8,6 +8,7 @@ import {
   hasMostlyFailed,
   isAlarming,
   isLasting,
+  isSameLink,
   leastFailures,
   type PeriodKind,
   type StoredCallReport,
@@ -216,15 +217,13 @@ function* addingLasting(
   }
 }
 
-/** Returns the latest period of a kind that the service of the caller had at the called service. */
+/** Returns the latest period of a kind that the service of the caller had at the called service in its environment. */
 function lastPeriodOf(
   callReports: CallReports,
-  { name, caller }: StoredCallReport,
+  callReport: StoredCallReport,
   kind: PeriodKind,
 ): FailingPeriod | undefined {
-  return callReports
-    .periodsOf(name, kind)
-    .findLast((each) => each.caller.name === caller.name && each.caller.environment === caller.environment);
+  return callReports.periodsOf(callReport.name, kind).findLast((each) => isSameLink(each, callReport));
 }
 
 /** Returns since when calls like those of the reports have failed in part, or could not be sent. */
@@ -233,7 +232,7 @@ export function beginningOf(
   all: readonly StoredCallReport[],
   kind: 'some' | 'unsent',
 ): number {
-  const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}`, each]));
+  const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}/${each.calledIn}`, each]));
   let firstMs = Number.POSITIVE_INFINITY;
   for (const each of oneOfEach.values())
     firstMs = Math.min(firstMs, (calls && lastPeriodOf(calls.callReports, each, kind))?.sinceMs ?? each.reportedMs);

@@ -10,7 +10,10 @@ export type Traffic = Record<string, Record<string, Counts>>;
 
 /** A world whose member has call reports. Its clock can run ahead of the log, because reports make no entry. */
 export class CalledWorld extends World {
-  readonly calls = { callReports: new CallReportStore(), nowMs: this.wallMs };
+  readonly calls = {
+    callReports: new CallReportStore((name, id) => this.state.catalog.headerOf(name, id)),
+    nowMs: this.wallMs,
+  };
 
   override get records(): Records {
     return { ...super.records, calls: this.calls };
