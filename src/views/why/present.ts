@@ -15,8 +15,12 @@ import { productionFirst } from '../verdict/needs.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
+import type { CallerGroup } from './caller-groups.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { counted, listOf, quoted, timeOf } from './sentences.ts';
+
+/** The fact about the calls also names the callers that began still later. */
+const maxCallerGroups = 3;
 
 /** What the history says. Its `summary` has the recorded facts, and `period` follows the name of the service. */
 export interface Account extends Explanation {
@@ -35,6 +39,7 @@ interface Present {
   readonly investigation: Investigation;
   /** Whether the investigation has found an outage that has not ended. */
   readonly lasts: boolean;
+  readonly callerGroups: readonly CallerGroup[];
 }
 
 /** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
@@ -105,19 +110,22 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
 }
 
 function headlineOf(
-  { verdict, inquiry, investigation }: Present,
+  { verdict, inquiry, investigation, callerGroups }: Present,
   sinceMs: number | undefined,
   hasFacts: boolean,
 ): string {
   const { service, environment } = inquiry;
-  const { failing_calls } = verdict;
   const count = hasCount(verdict) ? servingText(verdict) : '';
   const named = verdict.others && (verdict.state !== 'up' || count) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
-    const { callers = [] } = failing_calls ?? {};
-    const calls = callers.length > 0 ? `Calls from ${listOf(callers)} to` : 'Calls from';
-    return `${calls} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `, while ${count}`}.`;
+    const [first, ...later] = callerGroups.slice(0, maxCallerGroups);
+    const calls = first ? `Calls from ${listOf(first.callers)} to` : 'Calls from';
+    const times = [
+      timeOf(first?.sinceMs ?? sinceMs),
+      ...later.map((each) => `those from ${listOf(each.callers)} since ${timeOf(each.sinceMs)}`),
+    ];
+    return `${calls} ${service}${where} have been failing since ${times.join(', and ')}${count && `, while ${count}`}.`;
   }
   const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
   const isCalm = !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && !hasFacts;
