@@ -26,6 +26,8 @@ export interface TargetContext {
   readonly refuses: PortQuestion;
   readonly answers: PortQuestion;
   wallMs(): number;
+  /** Prints one line of progress. */
+  report(line: string): void;
   /** Returns the command line that ends the drain of the instance or node that these arguments name. */
   undoLine(words: readonly string[]): string;
   readonly stopped?: AbortSignal | undefined;
