@@ -61,10 +61,12 @@ export function nodeAnswersView(type: string): ListingView<Answers> {
     key: `dns node ${type}`,
     *make(instances) {
       if (slice.isOver()) yield;
-      // A node that has no instance of its own exists only in its services.
+      // A node that has no instance of its own exists only in its services. A limited reader sees only those too, and
+      // must be able to resolve the targets of their SRV records.
       const instance =
         instances.find(({ registration }) => isNodeInstance(registration)) ??
-        instances.find(({ registration }) => !isHosted(registration));
+        instances.find(({ registration }) => !isHosted(registration)) ??
+        instances[0];
       const node = instance?.registration.compat?.consul;
       if (!node) return null;
       const host = hostOf(nodeOf(node).address);

@@ -1,3 +1,4 @@
+import { isFurther } from '../../model/environment-names.ts';
 import type { PastChange } from '../../model/history.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { Call } from '../call.ts';
@@ -20,7 +21,7 @@ const unlistedParts: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns the time at which the entry of an instance last changed, or a later time. */
-export type UpdatedAt = (instance: Pick<InstanceRecord, 'name' | 'registered_at'>) => string;
+export type UpdatedAt = (instance: Pick<InstanceRecord, 'name' | 'registered_at' | 'metadata'>) => string;
 
 /**
  * A record has no time of its last change, so this time comes from the history. A change of any MCP instance of the service
@@ -31,11 +32,16 @@ export async function readChangeTimes(call: Call, services?: string[]): Promise<
   const query = { interface: 'MCP', services, grouped: true, limit: maxChanges };
   const { changes, searched_back_to } = (await call.run(operations.history, query)).value;
   const oldestFirst = changes.filter(changesEntries).reverse();
-  const latest = new Map(oldestFirst.map(({ record, at }) => [record.name, at]));
-  return ({ name, registered_at }) => {
-    const changedAt = latest.get(name) ?? searched_back_to;
-    return Date.parse(changedAt) > Date.parse(registered_at) ? changedAt : registered_at;
+  const latest = new Map(oldestFirst.map(({ record, at }) => [keyOf(record), at]));
+  return (instance) => {
+    const changedAt = latest.get(keyOf(instance)) ?? searched_back_to;
+    return Date.parse(changedAt) > Date.parse(instance.registered_at) ? changedAt : instance.registered_at;
   };
+}
+
+/** The history also has the further environments. Their changes must not count for the entries of other environments. */
+function keyOf({ name, metadata: { environment } }: Pick<InstanceRecord, 'name' | 'metadata'>): string {
+  return isFurther(environment) ? `${name} ${environment}` : name;
 }
 
 function changesEntries({ type, record }: PastChange): boolean {
