@@ -73,7 +73,7 @@ const graphAgeMs = 10_000;
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
   readonly refusals = new RefusalRecord();
-  readonly callReports = new CallReportStore();
+  readonly callReports = new CallReportStore((name, id) => this.#context.state.catalog.headerOf(name, id));
   protected readonly listings: Listings;
   protected readonly followers: XdsFollowers;
   readonly #context: MemberContext;
