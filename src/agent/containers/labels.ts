@@ -76,6 +76,8 @@ export function withSharedLabels(wish: Wish, container: InspectedContainer): Wis
 }
 
 const metaRules: ReadonlyMap<string, string> = new Map([
+  // The text omits the value, which can come from a variable with a secret.
+  ['environment', `${environmentProblem(undefined)}.`],
   ['min_up', 'must be a whole number such as 2.'],
   ['dependencies', 'must have names of services, with commas between them.'],
 ]);
@@ -89,7 +91,7 @@ export function metaEntry(name: string, { key, value }: Label): readonly [string
     throw wrongLabel(key, `cannot be stored. ${errorText(error)}`);
   }
   if (name === 'environment' && isFurther(longName(value))) return [environmentKey, longName(value)];
-  const rule = name === 'environment' ? `${environmentProblem(value)}.` : metaRules.get(name);
+  const rule = metaRules.get(name);
   if (rule && metaProblems({ [name]: value }).length > 0) throw wrongLabel(key, rule);
   // An older member does not know `prod`, and would give the container no environment.
   return [
