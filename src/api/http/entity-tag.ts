@@ -10,9 +10,10 @@ import { checksum } from '../../codec/checksum.ts';
  * Returns the ETag of a response: its revision and a checksum of the query. The tag is weak (RFC 9110, 8.8.1), because
  * a heartbeat can change `last_heartbeat` without a new revision. All members compute the same tag, so a client can
  * revalidate at any member.
+ * @param ofCaller tells apart the callers that get different results for the same query
  */
-export function entityTag(revision: number, question: readonly unknown[] | number): string {
-  return `W/"${revision}-${typeof question === 'number' ? question : checksumOfQuestion(question)}"`;
+export function entityTag(revision: number, question: readonly unknown[] | number, ofCaller = 0): string {
+  return `W/"${revision}-${(typeof question === 'number' ? question : checksumOfQuestion(question)) + ofCaller}"`;
 }
 
 export function checksumOfQuestion(question: readonly unknown[]): number {

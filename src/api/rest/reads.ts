@@ -1,3 +1,4 @@
+import { memoize } from '../../base/memoize.ts';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
@@ -16,7 +17,7 @@ import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import { type Verdict, verdictsOf } from '../../model/verdict.ts';
-import { keyOfVisibility } from '../../model/visibility.ts';
+import { defaultVisibility, type Visibility } from '../../model/visibility.ts';
 import { visibilityOf } from '../access/token-visibility.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';
@@ -177,6 +178,10 @@ function withInstances(
   return andThen(request.call.run(operations.instances, lookup, lookup.freshness), (result) => respond(result, lookup));
 }
 
+const checksumOfVisibility = memoize(new WeakMap<Visibility, number>(), (visibility: Visibility) =>
+  checksumOfQuestion([visibility]),
+);
+
 /**
  * Sends a result, or 304 if the client's copy is still current.
  * @param question the query or its checksum, which becomes part of the ETag
@@ -190,9 +195,10 @@ export function show<T extends object>(
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
 ): Eventually<void> {
-  // The change of a token takes no revision, but can change the result.
-  const seen = keyOfVisibility(visibilityOf(request.call.identity));
-  const tag = entityTag(result.revision, seen || result.filtered ? [question, seen] : question);
+  // The change of a token takes no revision, but can change the result. A gateway knows only whether it is filtered.
+  const visibility = visibilityOf(request.call.identity);
+  const ofCaller = visibility === defaultVisibility ? Number(result.filtered ?? false) : checksumOfVisibility(visibility);
+  const tag = entityTag(result.revision, question, ofCaller);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.
   reply.header('etag', tag).header('cache-control', 'no-cache');

@@ -76,6 +76,15 @@ test('a probe goes to the container, whatever address a label names', () => {
 });
 
 test.each([
+  ['qa', 'staging'],
+  ['staging-qa', 'staging-qa'],
+  ['PR-12-on-staging', 'pr-12-on-staging'],
+])('the label for the environment %s puts a container into %s', (label, environment) => {
+  const [service] = registered(running('a', { ...web, 'manifest.environment': label }, one));
+  expect(service?.metadata.environment).toBe(environment);
+});
+
+test.each([
   ['manifest.servce', 'web'],
   ['manifest.service', 'web, api'],
   ['manifest.port', '8080:80'],
