@@ -17,8 +17,6 @@ export const standardEnvironments = [
   'production',
 ] as const satisfies readonly StandardEnvironment[];
 
-export const environments = standardEnvironments as readonly Environment[] as readonly [Environment, ...Environment[]];
-
 const names: Readonly<Record<StandardEnvironment, { readonly short: string; readonly ofConsul: readonly string[] }>> = {
   development: { short: 'dev', ofConsul: ['develop'] },
   staging: { short: 'stage', ofConsul: ['test', 'testing', 'qa', 'stg', 'uat', 'preprod'] },

@@ -160,8 +160,8 @@ for name in sys.argv[2:]:
   expect(out.trim().split(/\s+/)).toEqual(spellings.map(([, long]) => long));
 });
 
-test("Manifest's own entry points refuse a further name, and explain how to model it", async () => {
-  const advice = 'and add a tag';
+test("Manifest's own entry points refuse a bare word, and suggest the full name", async () => {
+  const advice = 'You may mean';
   for (const response of [
     await send('POST', 'services', bodyOf('web', 'qa')),
     await send('GET', 'services?environment=qa'),

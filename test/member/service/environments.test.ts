@@ -182,7 +182,7 @@ describe('a token', () => {
 
   test.each([
     [{ environments: [] }, /at least one environment/],
-    [{ environments: ['qa'] }, /and add a tag/],
+    [{ environments: ['qa'] }, /You may mean/],
     [{ environments: ['staging'], admin: true }, /admin token cannot be limited/],
   ])('cannot have %j', (rights, message) => {
     expect(() => parseTokenRequest({ name: 'ci', ...rights })).toThrow(message);
