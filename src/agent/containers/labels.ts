@@ -75,7 +75,12 @@ export function withSharedLabels(wish: Wish, container: InspectedContainer): Wis
   // An older member ignores a further environment, and without any environment the container would get production's calls.
   const further = meta[environmentKey];
   const forOlderMembers = further && { environment: standardOf(further) };
-  return { ...wish, tags, meta: { ...meta, ...forOlderMembers }, checks: check ? [{ label: check, scheme }] : wish.checks };
+  return {
+    ...wish,
+    tags,
+    meta: { ...meta, ...forOlderMembers },
+    checks: check ? [{ label: check, scheme }] : wish.checks,
+  };
 }
 
 function standardOf(further: string): string {

@@ -1,5 +1,5 @@
-import { memoize } from '../../base/memoize.ts';
 import { andThen, type Eventually } from '../../base/eventually.ts';
+import { memoize } from '../../base/memoize.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
   longPollParameters,
@@ -197,7 +197,8 @@ export function show<T extends object>(
 ): Eventually<void> {
   // The change of a token takes no revision, but can change the result. A gateway knows only whether it is filtered.
   const visibility = visibilityOf(request.call.identity);
-  const ofCaller = visibility === defaultVisibility ? Number(result.filtered ?? false) : checksumOfVisibility(visibility);
+  const ofCaller =
+    visibility === defaultVisibility ? Number(result.filtered ?? false) : checksumOfVisibility(visibility);
   const tag = entityTag(result.revision, question, ofCaller);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.

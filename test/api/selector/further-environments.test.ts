@@ -76,7 +76,8 @@ test('the history shows all environments', async () => {
 });
 
 test("a token's only environment is its default in Consul's API and xDS, if it is a further one", async () => {
-  const tokenFor = (name: string, ...environments: string[]) => apis.secured.create(name, { write: ['*'], environments });
+  const tokenFor = (name: string, ...environments: string[]) =>
+    apis.secured.create(name, { write: ['*'], environments });
   const [staging, preview] = [await tokenFor('old', 'staging'), await tokenFor('ann', 'ann-on-staging-qa')];
   const several = await tokenFor('all-staging', 'staging-*');
   expect(await read('health/service/web', staging)).toEqual([0, 1]);
@@ -106,9 +107,15 @@ test("a member's default environment can be a further one, and then its services
 
 test("in Consul's API, only the key manifest_environment sets a further environment", async () => {
   const register = (ID: string, Meta: object) =>
-    call(apis.url, 'PUT', '/v1/agent/service/register', { Name: 'db', ID, Address: '10.0.0.9', Port: 1, Meta }, {
-      headers: bearer('all-services'),
-    });
+    call(
+      apis.url,
+      'PUT',
+      '/v1/agent/service/register',
+      { Name: 'db', ID, Address: '10.0.0.9', Port: 1, Meta },
+      {
+        headers: bearer('all-services'),
+      },
+    );
   await register('old', { environment: 'staging-eu' });
   await register('new', { environment: 'qa', manifest_environment: 'Staging-QA' });
   const { value } = await apis.registry.getInstances('db', {});

@@ -12,7 +12,9 @@ const environments = [undefined, 'production', 'staging', 'staging-qa', 'ann-on-
 
 /** Each service runs in other environments, so that each visibility hides some services completely. */
 const rows = ['api', 'billing', 'manifest-agent', 'shop', 'web'].flatMap((name, at) =>
-  environments.slice(name === 'manifest-agent' ? 0 : at).map((environment, id) => ({ name, id: `i${id}`, environment })),
+  environments
+    .slice(name === 'manifest-agent' ? 0 : at)
+    .map((environment, id) => ({ name, id: `i${id}`, environment })),
 );
 
 function catalogOf(some: readonly (InstanceKey & { environment: Environment | undefined })[]): Catalog {
@@ -46,7 +48,13 @@ test.each<[string, Visibility, (row: (typeof rows)[number]) => boolean]>([
     const { instances, total, hasMore } = catalog.select(...query);
     return { total, hasMore, keys: instances.map(({ registration: { name, id } }) => `${name}/${id}`) };
   };
-  const filters: InstanceFilter[] = [{}, { name: 's' }, { services: ['api', 'web'] }, { status: 'up' }, { tags: ['i1'] }];
+  const filters: InstanceFilter[] = [
+    {},
+    { name: 's' },
+    { services: ['api', 'web'] },
+    { status: 'up' },
+    { tags: ['i1'] },
+  ];
   for (const filter of filters) {
     const shown = withVisibility(filter, visibility);
     for (const [offset, after] of rows.entries()) {
