@@ -9,7 +9,7 @@ import type { ListedService } from '../../registry/catalog/listed-service.ts';
 /** `undefined` stands for the instances without an environment. */
 export type Environments = Set<Environment | undefined>;
 
-export const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
+const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
 
 /** Sorts environments as reports list them: the standard ones, the separate ones, no environment, and then the previews. */
 export function inReportOrder<Key extends Environment | undefined>(environments: Iterable<Key>): Key[] {

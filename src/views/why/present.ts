@@ -1,9 +1,10 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
+import { standardEnvironments } from '../../model/environment-names.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { hasCount, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
+import { hasCount, servingText, type Verdict, verdictText, verdictsOutsidePreviews } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -11,7 +12,7 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';
-import { productionFirst } from '../verdict/needs.ts';
+import { inReportOrder } from '../verdict/needs.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
@@ -133,8 +134,10 @@ function headlineOf(
   return `${service} ${sinceMs ? `has been ${words} since ${timeOf(sinceMs)}` : `is ${words}${calm}`}${count && `: ${count}`}.`;
 }
 
-function sentencesOnLocks({ claims, inquiry: { service: name } }: Present): readonly string[] {
-  return [undefined, ...productionFirst].flatMap((environment) => {
+function sentencesOnLocks({ claims, verdict, inquiry }: Present): readonly string[] {
+  const name = inquiry.service;
+  const named = [inquiry, ...verdictsOutsidePreviews(verdict)].flatMap(({ environment }) => environment ?? []);
+  return [undefined, ...inReportOrder(new Set([...standardEnvironments, ...named]))].flatMap((environment) => {
     const lock = claims.lock({ name, environment });
     if (!lock) return [];
     const holder = lock.holder ? `is held by ${quoted(lock.holder.owner)}` : 'has no holder';
