@@ -1,6 +1,7 @@
 /** What the member hides from a limited reader, in the cases that need more than a test of each instance. */
 
 import { beforeAll, expect, test } from 'vitest';
+import { hostedParameter } from '../../../src/model/nodes/hosted.ts';
 import { call } from '../../harness/rest.ts';
 import { adminToken } from '../../server/security/secured.ts';
 import { decode, queryOf } from '../dns/dns-member.ts';
@@ -111,8 +112,8 @@ test('an agent reads all services of its own node back, and a caller resolves th
     await succeed(apis.url, unlimited, hosting(name, { Name: `db-of-${name}`, Port: 1 }));
   }
   expect(Object.keys((await get('agent/services', node)).body)).toEqual(['db-of-host']);
-  expect((await get('agent/services?agent=other', node)).body).toEqual({});
-  expect((await get('agent/services?agent=other', unlimited)).body).toHaveProperty('db-of-other');
+  expect((await get(`agent/services?${hostedParameter}=other`, node)).body).toEqual({});
+  expect((await get(`agent/services?${hostedParameter}=other`, unlimited)).body).toHaveProperty('db-of-other');
 
   const caller = await apis.secured.create('caller', { read_services: ['db-of-host'] });
   expect((await resolve('host.node.consul', caller)).answers).toMatchObject([{ data: '127.0.0.1' }]);

@@ -1,6 +1,7 @@
 /** A further environment is visible only to a lookup that names it, on every way to ask. */
 
 import { beforeAll, expect, test } from 'vitest';
+import { ManifestClient } from '../../../src/client/index.ts';
 import { metaProblems } from '../../../src/consul/mapping.ts';
 import { call } from '../../harness/rest.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';
@@ -71,6 +72,24 @@ test.each([
   }
 });
 
+test.each([
+  [undefined, [0, 1]],
+  ['staging-uat', [0, 1, 3]],
+])('a watch that includes %s gets the state and the changes of %j', async (include_environment, numbers) => {
+  const { revision } = apis.registry.position();
+  await apis.registry.register({ ...instanceAt(0, 'last'), id: `after-${revision}` });
+  const client = new ManifestClient(apis.gateway);
+  for (const start of [{ initial: true }, { from: 0 }]) {
+    const records = [];
+    for await (const event of client.watch({ include_environment, services: ['last', 'web'], ...start })) {
+      if (event.type === 'synced' || (event.type === 'registered' && event.record.name === 'last')) break;
+      if ('record' in event) records.push(event.record);
+    }
+    expect(numbersIn(records)).toEqual(numbers);
+  }
+  await client.close();
+});
+
 test('the history shows all environments', async () => {
   expect(await read('history?service=web')).toEqual([0, 1, 2, 3, 4]);
 });
@@ -119,7 +138,7 @@ test("in Consul's API, only the key manifest_environment sets a further environm
   await register('old', { environment: 'staging-eu' });
   await register('new', { environment: 'qa', manifest_environment: 'Staging-QA' });
   const { value } = await apis.registry.getInstances('db', {});
-  expect(Object.fromEntries(value.map(({ id, metadata }) => [id, metadata.environment]))).toEqual({
+  expect(Object.fromEntries(value.map(({ id, metadata }) => [id.split('-')[0], metadata.environment]))).toEqual({
     old: undefined,
     new: 'staging-qa',
   });

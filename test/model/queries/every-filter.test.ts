@@ -16,8 +16,14 @@ import { startMemberApis } from '../../api/access/member-apis.ts';
 /** Each service has one instance. Without a filter, a read returns all except `copied`, and the member's own service. */
 const services = ['copied', 'plain', 'special', 'unsure'] as const;
 
-/** Each case has a filter, and the only service that it selects. */
-const cases: Record<FilterParameter, readonly [InstanceFilter, (typeof services)[number]]> = {
+/**
+ * Each case has a filter, and the only service that it selects. `include_environment` selects nothing, and is tested in
+ * `test/api/selector/further-environments.test.ts`.
+ */
+const cases: Record<
+  Exclude<FilterParameter, 'include_environment'>,
+  readonly [InstanceFilter, (typeof services)[number]]
+> = {
   status: [{ status: 'unknown' }, 'unsure'],
   tag: [{ tags: ['canary'] }, 'special'],
   environment: [{ environment: 'staging' }, 'special'],
