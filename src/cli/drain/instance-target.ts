@@ -15,7 +15,7 @@ import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSecondId } from './second-id.ts';
-import { downSince, possibleReturnOf, recordOf, removalsOf } from './succession.ts';
+import { downSince, possibleReturnOf, predecessorsInUse, recordOf, removalsOf } from './succession.ts';
 import {
   assumingUp,
   type DrainClient,
@@ -62,6 +62,8 @@ export class InstanceTarget implements RestartTarget {
   readonly #process: FollowedProcess;
   readonly #purpose: Purpose;
   #state: InstanceState = { phase: 'waiting', claim: 'nothing' };
+  /** Whether a killed process had left ids in use at the latest turn. */
+  #hadPredecessors = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {
     this.#restart = restart;
@@ -129,6 +131,7 @@ export class InstanceTarget implements RestartTarget {
       if (own) throw error;
       this.#guardUnregistered(found);
     }
+    this.#hadPredecessors = !request.force && predecessorsInUse(own, instances).length > 0;
     const proof = await Proof.before(this.#latest, instances, node, this.#restart);
     const turn = { claim: this.#state.claim, proof, idsBefore: new Set(instances.map(({ id }) => id)) };
     this.#state =
@@ -238,6 +241,15 @@ export class InstanceTarget implements RestartTarget {
     // If all instances have expired, the registry no longer knows their minimum.
     const known = this.#latest && minimumFor([this.#latest], this.#latest, request);
     await this.run.confirm(known || request.min_up);
+  }
+
+  /** Such an id may also be a peer behind a load balancer, so the run must not drain it. A heartbeat would show that. */
+  async idInUse(): Promise<string | undefined> {
+    if (!this.#hadPredecessors) return undefined;
+    const { instances, own } = await this.#read();
+    return predecessorsInUse(own, instances)
+      .map(({ name, id }) => `${name}/${id}`)
+      .sort()[0];
   }
 
   async isOutOfUse(): Promise<boolean> {

@@ -104,6 +104,7 @@ async function leaveUse(steps: Restart): Promise<void> {
     stopped?.throwIfAborted();
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
+    await outwaitEarlierIds(steps);
     report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
     await sleep(facilities, noticeMs, stopped);
     const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);
@@ -112,6 +113,28 @@ async function leaveUse(steps: Restart): Promise<void> {
       throw new CommandError(`${target.label} ${loss}, so the command was not run`, exitCodes.timedOut);
     report(`${target.label} ${loss}, so it needs a new turn`);
   }
+}
+
+/** A killed process stays listed until its heartbeats are overdue, and its ids bring traffic to its successor. */
+async function outwaitEarlierIds(steps: Restart): Promise<void> {
+  const { target, facilities, report, stopped } = steps;
+  const limitMs = returnLimitMsOf(steps);
+  const endMs = facilities.monotonicMs() + limitMs;
+  const cause = new WaitingCause(report);
+  do {
+    try {
+      const label = await target.idInUse?.();
+      if (label === undefined) return;
+      cause.note(`${label} has been silent since ${target.label} took its address, but still gets traffic`);
+    } catch (error) {
+      if (!isTemporary(error)) throw error;
+      cause.noteOutage(error);
+    }
+    await sleep(facilities, lookMs, stopped);
+    stopped?.throwIfAborted();
+    target.run.expectEndIn(noticeMs + limitMs);
+  } while (facilities.monotonicMs() < endMs);
+  report(`warning: an earlier id at the address of ${target.label} may still get traffic during the restart`);
 }
 
 /** Waits for the evidence that a guard still lacks, so that a script that restarts one by one needs no `--wait`. */

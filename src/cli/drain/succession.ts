@@ -3,7 +3,7 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { machineOf, sharesAddress, siteOf } from '../../model/drains/addresses.ts';
 import { isGuarded } from '../../model/drains/guard.ts';
-import { apartFrom, workersOf } from '../../model/drains/servers.ts';
+import { apartFrom, serversOf, workersOf } from '../../model/drains/servers.ts';
 import { startOfCrashLoop } from '../../model/drains/short-failures.ts';
 import type { PastChange } from '../../model/history.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -36,6 +36,18 @@ export function successorOf(former: InstanceRecord, instances: readonly Instance
       (each) => each.id !== former.id && each.lease_id > former.lease_id && isAtSiteOf(former, each),
     ),
   );
+}
+
+/** Returns the ids that a killed process has left at the address of an instance that is up, and that still get traffic. */
+export function predecessorsInUse(
+  own: InstanceRecord | undefined,
+  instances: readonly InstanceRecord[],
+): InstanceRecord[] {
+  if (own?.status !== 'up') return [];
+  const replaced = serversOf(instances.filter((each) => isAtSiteOf(own, each))).flatMap((server) =>
+    server.isReplaced ? server.instances : [],
+  );
+  return replaced.some(({ id }) => id === own.id) ? [] : replaced.filter(isGuarded);
 }
 
 export function newestOf(instances: readonly InstanceRecord[]): InstanceRecord | undefined {

@@ -76,6 +76,8 @@ export interface RestartTarget {
   drain(): Promise<'draining' | 'unregistered'>;
   /** Returns the reason of the target's latest crash since its drain, if it had one. */
   latestCrash?(): Promise<string | undefined>;
+  /** Returns an earlier id that still brings traffic to the address of the drained target. */
+  idInUse?(): Promise<string | undefined>;
   /** Whether the target is still out of use. */
   isOutOfUse(): Promise<boolean>;
   /**
