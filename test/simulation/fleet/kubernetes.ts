@@ -54,6 +54,10 @@ export class Kubernetes {
     if (pod) pod.deletedMs = this.#fleet.truth.nowMs;
   }
 
+  hasDeleted(place: Place): boolean {
+    return this.#pods.some((pod) => pod.place === place && pod.deletedMs < Infinity);
+  }
+
   #podOf(place: Place): Pod | undefined {
     return this.#pods.find((pod) => pod.place === place && pod.deletedMs === Infinity);
   }

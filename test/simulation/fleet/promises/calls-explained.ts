@@ -1,6 +1,6 @@
 /** A part of promise 5: `why` leads from failing calls to the release, or to the deepest service that fails. */
 
-import { isKnown, tracesAt } from '../bounds.ts';
+import { checkPace, isKnown, tracesAt } from '../bounds.ts';
 import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
@@ -104,13 +104,16 @@ export class CallsExplained {
     const hadNoFailure = (atMs: number) =>
       new SeenCalls(this.#fleet.truth, places).failedBetween(0, atMs - stopMs).length === 0;
     // A process that restarts between two probes of its agent leaves no trace in the registry.
-    const isSeen = releases.length > 0 || this.#service.health !== 'agent';
+    const isProbed = this.#service.health === 'agent';
+    const isSlow = changes.some(({ program }) => program.startMs >= (checkPace.interval + checkPace.timeout) * 1_000);
+    const isSeen = releases.length > 0 || !isProbed || isSlow;
     if (failing.length > 0 && isPlain && isSeen && hadNoFailure(Math.min(...changes.map(({ atMs }) => atMs)))) {
       const [release] = releases;
       const isNamed = release
         ? isBlamed && why.summary.includes(release.program.version)
         : why.current_facts?.some(
-            ({ kind, text }) => ['change', 'restart'].includes(kind) && why.summary.includes(text),
+            ({ kind, seen, text }) =>
+              (['change', 'restart'].includes(kind) || (isProbed && seen === 'check')) && why.summary.includes(text),
           ) === true;
       story.expect(
         release ? '5-release-omitted' : '5-restart-omitted',
@@ -124,7 +127,9 @@ export class CallsExplained {
       !places.some((other) => programOf(other) === programOf(place) && this.#hasSurvived(other));
     story.expect('5-false-release-of-calls', releases.some(fits), `why blames a release for the calls to ${label}`);
     // Until the first report has arrived, the registry cannot know that an outage is older than a release.
-    const beganMs = this.#hearing.outageSinceMs(places, verdict?.failing_calls?.callers);
+    const [, later] = /cause of the later failures at ([^.]*)/.exec(why.summary) ?? [];
+    const explained = places.filter(({ host }) => later?.includes(host) ?? true);
+    const beganMs = this.#hearing.outageSinceMs(explained, verdict?.failing_calls?.callers);
     const isEarlier = releases.some(({ atMs }) => atMs <= beganMs + firstReportMs);
     story.expect(
       '5-later-release-blamed',

@@ -92,7 +92,7 @@ export class FactsTrue {
   }
 
   #holds({ seen, text }: ServiceFact, place: Place, atMs: number): boolean {
-    const { truth, day } = this.#fleet;
+    const { truth, day, kubernetes } = this.#fleet;
     const { service, installed } = place;
     const befell = (kinds: readonly SpellKind[]) => hasBefallen(truth, place, kinds, atMs);
     const hadOutage = truth.outages.some(({ fromMs }) => fromMs <= truth.nowMs);
@@ -112,8 +112,8 @@ export class FactsTrue {
       check: () => befell(eventsBehind('check', service)),
       // The time of a silence can be that of the expiry.
       heartbeats: () => hasBefallen(truth, place, eventsBehind('heartbeats', service), atMs - ttl.remove_after * 1_000),
-      // Kubernetes also deletes pods that are dead already.
-      drain: () => (service.health === 'pods' ? befell(deaths) : isDrained()),
+      // A pod drains only while it is being deleted, and it may have died before that.
+      drain: () => (service.health === 'pods' ? kubernetes.hasDeleted(place) && befell(deaths) : isDrained()),
       // An agent that has missed the end of a container records a stop, and says that it does not know more.
       stop: () => befell(service.health === 'container' && isUnsure ? deaths : eventsBehind('deregistration', service)),
       reported: () => befell(eventsBehind('source', service)),

@@ -60,11 +60,14 @@ export class WitnessesHeard {
       );
       story.expect('5-false-failing-instance', isTrue, `why says that ${id} fails ${callers}, although it answers`);
     }
-    for (const witness of truth.witnesses.filter(({ name }) => summary.includes(`The caller ${name}`)))
-      story.expect(
-        '5-false-cut-off',
-        this.#hearing.maySeemCutOff(witness) || this.#hearing.mayLackFiles([witness.name]),
-        `why blames the host of ${witness.name}`,
-      );
+    for (const sentence of summary.split('. ')) {
+      const isOfShortage = sentence.includes(' has run out of ');
+      for (const witness of truth.witnesses.filter(({ name }) => sentence.includes(`The caller ${name}`)))
+        story.expect(
+          '5-false-cut-off',
+          isOfShortage ? this.#hearing.mayLackFiles([witness.name]) : this.#hearing.maySeemCutOff(witness),
+          `why blames the host of ${witness.name}`,
+        );
+    }
   }
 }
