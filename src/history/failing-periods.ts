@@ -42,7 +42,8 @@ class Periods {
       open.atMs = Math.max(open.atMs, atMs);
       open.calls += calls;
       open.failures += failures;
-    } else this.#open(name, { caller, calledIn, id, lease_id, sinceMs, openedMs: atMs, atMs, calls, failures, failure });
+    } else
+      this.#open(name, { caller, calledIn, id, lease_id, sinceMs, openedMs: atMs, atMs, calls, failures, failure });
   }
 
   /** Forgets the services whose calls have not failed since a time. An outage that lasts keeps its whole past. */

@@ -37,6 +37,7 @@ export function* findingCallFacts(
   const { service, covers } = scene;
   const own = (findings.get(service) ?? []).filter(({ environment }) => covers(environment));
   if (slice.isOver(own.length)) yield;
+  const alarming = byCalled(withRole(own, 'suffers'));
   const outgoing = [...byCalled(withRole(own, 'suffers_some'))].slice(0, maxReasons);
   return [
     ...factsOfAlarm(scene, own),
@@ -46,7 +47,7 @@ export function* findingCallFacts(
     ...(yield* followingCalls(scene, findings)),
     ...outgoing.map(
       ([called, all]): FoundFact => ({
-        ...factOfSomeCalls(scene, all, (some) => nameOfCalled(scene, called, some)),
+        ...factOfSomeCalls(scene, all, (some) => nameOfCalled(scene, called, some), alarming.has(called)),
         ...{ kind: 'dependency', subject: called, service: called, path: [service, called] },
       }),
     ),
@@ -100,18 +101,22 @@ function factsOfCallers(
 function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[] {
   const all = withRole(own, 'fails_some');
   if (all.length === 0) return [];
-  const fact = factOfSomeCalls(scene, all, (some) => listOf(labelsOf(scene.catalog, some)));
+  const hasAlarm = own.some(({ role }) => role === 'fails' || role === 'disputed');
+  const fact = factOfSomeCalls(scene, all, (some) => listOf(labelsOf(scene.catalog, some)), hasAlarm);
   const host = sharedHostOf(scene.catalog, own, 'fails_some');
   return [host ? { ...fact, host: host.name, text: `${fact.text} ${host.text}` } : fact];
 }
 
+/** @param hasAlarm whether other calls raise an alarm. The beginning can then be theirs, so the text does not state it. */
 function factOfSomeCalls(
   { calls, service }: Scene,
   all: readonly StoredCallReport[],
   nameCalled: (some: readonly StoredCallReport[]) => string,
+  hasAlarm: boolean,
 ): FoundFact {
   const atMs = beginningOf(calls, all, 'some');
-  const text = `Some calls have been failing since ${timeOf(atMs)}: ${callsClauseOf(all, ` to ${nameCalled(all)}`)}.`;
+  const opening = hasAlarm ? 'Further calls fail' : `Some calls have been failing since ${timeOf(atMs)}`;
+  const text = `${opening}: ${callsClauseOf(all, ` to ${nameCalled(all)}`)}.`;
   return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text, ...aboutCalls(all) };
 }
 

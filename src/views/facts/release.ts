@@ -26,7 +26,8 @@ export function* findingRelease(scene: Scene, others: readonly FoundFact[]): Sli
     if (isRunning) break;
   }
   const times = others.flatMap(({ atMs, losses = [] }) => [atMs, ...losses.map(({ event }) => event?.atMs)]);
-  const isRecent = [nowMs, ...times].some((ms = 0) => atMs <= ms && ms <= atMs + shortlyMs);
+  const steady = scene.verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
+  const isRecent = [nowMs, ...times, ...steady].some((ms = 0) => atMs <= ms && ms <= atMs + shortlyMs);
   const beganMs = others.find(({ seen }) => seen === 'calls')?.atMs ?? 0;
   const before = releases.findLast(({ event }) => event.atMs <= beganMs && beganMs <= event.atMs + shortlyMs);
   return [atMs > beganMs && before, isRecent && isRunning && latest].flatMap((release): FoundFact[] => {

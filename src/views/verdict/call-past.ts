@@ -109,7 +109,8 @@ export class CallPast {
     const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;
     const [callers, environments] = [new Set(this.#current.map(keyOf)), new Set(this.#current.map(environmentOf))];
     return (this.#records.calls?.callReports.periodsOf(this.#service, kind) ?? []).filter(
-      (each) => callers.has(keyOf(each)) && (environmentOf(each) === undefined || environments.has(environmentOf(each))),
+      (each) =>
+        callers.has(keyOf(each)) && (environmentOf(each) === undefined || environments.has(environmentOf(each))),
     );
   }
 

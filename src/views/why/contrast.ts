@@ -22,6 +22,8 @@ export interface Suspect {
   /** What has happened, and the fact that speaks against it as the cause. Both are clauses. */
   readonly clause: string;
   readonly against?: string | undefined;
+  /** The part of the trouble that the suspect explains, if the rest is older. */
+  readonly of?: string | undefined;
 }
 
 interface Theory extends Suspect {
@@ -35,7 +37,7 @@ function suspectOfRelease(release: Release): Suspect {
   return { cause: 'release', clause: `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}` };
 }
 
-function suspectOfDependency({ service, link }: FailedDependency): Suspect {
+export function suspectOfDependency({ service, link }: FailedDependency): Suspect {
   const clause = link ? `calls from ${link.caller} to ${service} fail` : `its dependency ${service} had gone down`;
   return { cause: 'dependency', clause };
 }

@@ -30,6 +30,8 @@ export interface Trouble {
   readonly earliestMs: number;
   readonly latestMs: number;
   readonly loss?: Loss | undefined;
+  /** True if the trouble can have begun at any earlier time, because nobody may have called. */
+  readonly mayBeOlder?: boolean;
 }
 
 /** A dependency that failed before the service that needs it. It has an outage, or else the calls to it fail. */
@@ -172,7 +174,7 @@ function explains(outage: Outage, trouble: Trouble): boolean {
   const { loss, latestMs } = trouble;
   const isFirst = loss ? cameFirst(outage.loss, loss) : earliestMsOf(outage.loss) <= latestMs;
   const mayBeFirst = isFirst || (outage.loss.kind === 'check' && probedMsOf(outage.loss) < latestMs);
-  if (outage.isPartial || isPassing(outage.loss) || !mayBeFirst) return false;
+  if (outage.isPartial || isPassing(outage.loss) || !mayBeFirst || (trouble.mayBeOlder && outage.end)) return false;
   return followsShortly(trouble, latestMsOf(outage.loop?.latest ?? outage.loss));
 }
 
@@ -184,7 +186,8 @@ function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): bool
   return sinceMs <= trouble.latestMs + lateMs && followsShortly(trouble, sinceMs);
 }
 
-function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolean {
+function followsShortly({ loss, earliestMs, mayBeOlder }: Trouble, failedMs: number): boolean {
+  if (mayBeOlder) return true;
   // A new instance may need a dependency that has long been down. For a new version, the release is the likelier cause.
   const startMs = !loss || loss.release ? 0 : loss.instance.registeredAtMs;
   return earliestMs - Math.max(failedMs, startMs) <= shortlyMs;

@@ -127,7 +127,7 @@ export function sentencesOnGuesses(story: Guesses): string[] {
   const latest = facts.findLast(({ seen }) => seen === 'release')?.release;
   const isReleaseStated = latest && latest.event.revision === story.release?.event.revision;
   return suspects.flatMap((suspect) => {
-    const { cause, clause, against } = suspect;
+    const { cause, clause, against, of } = suspect;
     if (cause === 'dependency' && root) return sentencesOnDependency(story, root);
     const stated = facts.find(
       ({ kind, subject }) => kind === 'dependency' && clause.includes(` dependency ${subject} `),
@@ -136,7 +136,9 @@ export function sentencesOnGuesses(story: Guesses): string[] {
       cause === 'release' ? isReleaseStated && 'that release' : stated?.subject.replace(/^/, 'the failure of ');
     const subject = known || `${clause}, ${against ? 'but that' : 'which'}`;
     if (against) return sentence(`${subject} may not be the cause, because ${against}`);
-    return sentence(`${subject} ${suspect === likely ? 'is the likely cause' : 'can also be the cause'}`);
+    return sentence(
+      `${subject} ${suspect === likely ? 'is the likely cause' : 'can also be the cause'}${of ? ` of ${of}` : ''}`,
+    );
   });
 }
 

@@ -132,11 +132,90 @@ describe('the beginning of an outage of calls', () => {
     ]);
   });
 
+  test.each([
+    ['an alarm', got500, 'calls'],
+    ['failures below an alarm', { ...got500, failures: 7 }, 'some_calls'],
+  ] as const)('of %s is not that of another environment with the same caller', async (_, counts, seen) => {
+    world.start('tax/tax-1', { environment: 'staging' });
+    world.start('tax/tax-2', { environment: 'production' });
+    world.call({ desk: { 'tax-2': counts } }, 1);
+    world.wait(30);
+    const ofStaging = world.call({ desk: { 'tax-1': counts } }, 6);
+    const ofProduction = world.call({ desk: { 'tax-1': counts, 'tax-2': counts } }, 3);
+    const dates = Object.fromEntries((await factsOf('tax', seen)).map(({ environment, at }) => [environment, at]));
+    expect(dates).toEqual({ staging: ofStaging, production: ofProduction });
+  });
+
+  test('is not moved by later failures in another environment', async () => {
+    world.start('tax/tax-1', { environment: 'staging' });
+    world.start('tax/tax-2', { environment: 'production' });
+    world.call({ desk: { 'tax-1': got500 } });
+    world.call({ desk: { 'tax-2': got500 } }, 6);
+    const at = world.call({ desk: { 'tax-1': got500, 'tax-2': got500 } });
+    expect(await factsOf('tax', 'calls')).toContainEqual(expect.objectContaining({ environment: 'staging', at }));
+  });
+
+  test.each([
+    [1, (first: string) => `Calls from admin and shop to pay have been failing since ${first}, while`],
+    [
+      6,
+      (first: string, later: string) =>
+        `Calls from shop to pay have been failing since ${first}, and those from admin since ${later}, while`,
+    ],
+  ])('is stated truly for a caller that joins after %i reports', async (reports, headline) => {
+    const first = world.call(payFails, reports);
+    const later = world.call({ ...payFails, admin: { 'pay-1': got500, 'pay-2': got500 } });
+    const { summary, began_at } = await why('pay');
+    expect(summary).toContain(headline(`${first.slice(0, 19)}Z`, `${later.slice(0, 19)}Z`));
+    expect(began_at).toBe(first);
+  });
+
   test('is not steady at a site that had worked before its restart', async () => {
     world.call({ shop: { 'pay-1': got500 } });
     restart(2);
     const after = world.call(payFails);
     expect((await why('pay')).verdict?.failing_calls?.steady).toContainEqual({ instance: 'pay-2', since: after });
+  });
+});
+
+describe('a release after one instance has long failed', () => {
+  const oneFails: Traffic = { shop: { 'pay-1': got500, 'pay-2': {} } };
+  const elsewhere = (n: number) => ({ version: '2.0.0', id: `pay-${n}0`, host: `10.0.2.${n}` });
+
+  test.each<[string, Traffic, Traffic]>([
+    ['all instances failed before', payFails, { shop: { 'pay-10': got500, 'pay-20': got500 } }],
+    [
+      'nobody had called the other instance',
+      { shop: { 'pay-1': got500 } },
+      { shop: { 'pay-10': got500, 'pay-20': got500 } },
+    ],
+    ['one instance fails, as before', oneFails, { shop: { 'pay-10': got500, 'pay-20': {} } }],
+  ])('is no suspect if %s', async (_, before, after) => {
+    world.call(before, 12);
+    for (const n of [1, 2]) restart(n, elsewhere(n));
+    world.call(after, 3);
+    expect((await why('pay')).summary).not.toContain('cause');
+  });
+
+  test.each([1, 2, 6])('is no suspect if the failures had spread %i reports before it', async (reports) => {
+    world.call(oneFails, 12);
+    world.call(payFails, reports);
+    for (const n of [1, 2]) restart(n, elsewhere(n));
+    world.call({ shop: { 'pay-10': got500, 'pay-20': got500 } }, 3);
+    expect((await why('pay')).summary).not.toContain('cause');
+  });
+
+  test.each([
+    ['only the other one', [2], 3],
+    ['both', [1, 2], 3],
+    ['both, 20 minutes ago', [1, 2], 120],
+  ])('is the likely cause of the spread if it has replaced %s', async (_, replaced, reports) => {
+    const since = world.call(oneFails, 120);
+    for (const n of replaced) restart(n, { version: '2.0.0' });
+    world.call(payFails, reports);
+    const { began_at, cause, summary } = await why('pay');
+    expect([began_at, cause]).toEqual([since, 'release']);
+    expect(summary).toContain('That release is the likely cause of the later failures at pay-2.');
   });
 });
 
@@ -160,10 +239,53 @@ describe('the search for causes', () => {
     expect(codec.deserialize(codec.serialize(answer))).toMatchObject(JSON.parse(JSON.stringify(answer)));
   });
 
+  test('leads to a dependency that crashed long before the first caller started', async () => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.wait(900);
+    world.start('job/job-1');
+    world.call({ job: { 'pay-1': got500, 'pay-2': got500 } });
+    expect(await why('pay')).toMatchObject({ cause: 'dependency', cause_path: ['pay', 'db'] });
+  });
+
+  test.each<[string, string, () => unknown]>([
+    ['has run all the time', 'shop', () => {}],
+    ['has only restarted', 'shop', () => [world.stop('shop/shop-1', 'exit code 0'), world.start('shop/shop-1')]],
+    ['is not registered', 'desk', () => {}],
+  ])('doubts a dependency that crashed long before, if the caller %s', async (_, caller, stage) => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.wait(900);
+    stage();
+    world.call({ [caller]: { 'pay-1': got500, 'pay-2': got500 } });
+    const { cause, summary } = await why('pay');
+    expect(cause).toBeUndefined();
+    expect(summary).toContain('The failure of db may not be the cause, because it began over 10 minutes before');
+  });
+
+  test.each<[string, () => unknown, string | undefined]>([
+    [
+      'a release has come since',
+      () => [1, 2].map((n) => world.start(`pay/pay-${n}`, { version: '2.0.0', dependencies: ['db'] })),
+      'release',
+    ],
+    ['it has returned', () => [world.start('db/db-1'), world.wait(900)], undefined],
+  ])('does not suspect a dependency that crashed long before, if %s', async (_, stage, expected) => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.wait(900);
+    stage();
+    world.start('job/job-1');
+    world.call({ job: { 'pay-1': got500, 'pay-2': got500 } });
+    const { cause, cause_path, summary } = await why('pay');
+    expect([cause, cause_path]).toEqual([expected, undefined]);
+    expect(summary).not.toContain('may not be');
+  });
+
   test.each<[string, () => unknown]>([
     ['after the calls began to fail', () => [world.call(chain, 6), world.crash('db/db-1')]],
     ['long before', () => [world.crash('db/db-1'), world.wait(900)]],
-  ])('does not suspect a dependency that crashed %s', async (_, crash) => {
+  ])('does not blame a dependency that crashed %s', async (_, crash) => {
     needDatabase();
     crash();
     world.call(chain);
@@ -257,6 +379,13 @@ describe('failures below an alarm', () => {
     expect(status()).toContain('10 of 30 calls from shop to pay-1 got 500.');
     for (const service of ['pay', 'shop'])
       expect(await factsOf(service, 'some_calls')).toMatchObject([{ at, callers: ['shop'], calls: 30, failures: 10 }]);
+  });
+
+  test('are not dated by the older alarm of another instance', async () => {
+    world.call({ shop: { 'pay-2': got500 } }, 12);
+    world.call({ shop: { ...aThird.shop, 'pay-2': got500 } }, 3);
+    for (const service of ['pay', 'shop'])
+      expect((await why(service)).summary).toContain('Further calls fail: 10 of 30 calls from shop to ');
   });
 
   test.each<[string, () => unknown]>([
