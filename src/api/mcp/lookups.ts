@@ -5,6 +5,7 @@
 
 import { nearestName } from '../../base/text/nearest-name.ts';
 import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
+import { isFurther } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { cursorAfter } from '../../model/queries/cursor.ts';
@@ -43,12 +44,16 @@ export async function oneOfEachService(
   return found;
 }
 
-/** Returns the latest removal of each service, as far as one page of the history has it. */
+/**
+ * Returns the latest removal of each service, as far as one page of the history has it. Like a lookup, it omits the further
+ * environments that the filter does not name, so that the end of a preview does not look like an outage.
+ */
 export async function latestRemovals(reader: McpReader, filter: InstanceFilter): Promise<Map<string, PastChange>> {
   if (filter.services?.length === 0) return new Map();
   const query = { ...filter, types: ['deregistered', 'expired'], grouped: true, limit: maxRecordsPerRead } as const;
   const { changes } = (await reader.run(operations.history, query)).value;
-  return new Map(changes.toReversed().map((change) => [change.record.name, change]));
+  const named = changes.filter(({ record }) => filter.environment || !isFurther(record.metadata.environment));
+  return new Map(named.toReversed().map((change) => [change.record.name, change]));
 }
 
 /** Returns the summaries of those of the services that have instances. */

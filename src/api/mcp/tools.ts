@@ -129,6 +129,7 @@ export const tools: readonly AgentTool[] = [
     {
       service,
       datacenter,
+      include_environment: querySchemas.include_environment.optional().describe('Such as staging-qa, or * for all'),
       tool_search: querySchemas.task.optional().describe('Returns only the tools that fit these words, best first'),
       skip_tools: z
         .int('must be a whole number')
@@ -258,9 +259,13 @@ export const tools: readonly AgentTool[] = [
 export async function readService(
   reader: McpReader,
   name: string,
-  { datacenter, ...toolQuery }: ToolQuery & Pick<InstanceFilter, 'datacenter'> = {},
+  {
+    datacenter,
+    include_environment,
+    ...toolQuery
+  }: ToolQuery & Pick<InstanceFilter, 'datacenter' | 'include_environment'> = {},
 ): Promise<ToolOutput> {
-  const filter = datacenter === undefined ? {} : { datacenter };
+  const filter = { ...(datacenter && { datacenter }), ...(include_environment && { include_environment }) };
   const found = await reader.run(operations.instances, { name, filter });
   const [first, ...others] = found.value;
   const elsewhere = found.value.some(isTakenAsUp) ? undefined : await otherRegions(reader, name, filter);
