@@ -42,6 +42,9 @@ describeInBrowser('the web UI of a secure registry', () => {
       await signIn('wrong');
       await page.getByText('The token is wrong').waitFor();
       await expectAccessible(page);
+      await signIn(await member.create('limited', { read_services: ['billing'] }));
+      await page.getByText('This token may not read reports').waitFor();
+      await member.remove('limited');
       await signIn(adminToken);
       await page.getByRole('link', { name: 'billing' }).first().waitFor();
 

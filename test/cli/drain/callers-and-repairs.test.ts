@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { reportRefusal } from '../../../src/api/access/limited-readers.ts';
 import type { CheckRecord } from '../../../src/model/checks/checks.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { EnvironmentVerdict } from '../../../src/model/verdict.ts';
@@ -128,6 +129,14 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
     const run = start(fields);
     await pass(5_500);
     expect(run.commands).toBe(1);
+  });
+
+  it('warns once, before its drain, if its token is a limited reader', async () => {
+    registry.summary = reportRefusal({ name: 'web' });
+    const run = start();
+    await pass(5_500);
+    expect(run.commands).toBe(1);
+    expect(run.lines.filter((line) => line.includes('may not read reports'))).toEqual([run.lines[0]]);
   });
 
   it.each([waitMs, undefined])('gives callers the time for their first alarm, with the patience %s', async (time) => {

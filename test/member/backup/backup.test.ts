@@ -76,6 +76,17 @@ test('a restored cluster keeps the events of the old cluster, and records the re
   expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
 });
 
+test('a restored token keeps the limit of what it reads', async () => {
+  const [limit, hash] = [{ read_services: ['billing'], environments: ['staging'] }, 'a'.repeat(64)];
+  await cluster.start();
+  await cluster.member('a').registry.tokens.create({ name: 'web', write: [], admin: false, ...limit }, hash, 'test');
+  await save(await cluster.member('a').backUp());
+  await cluster.stop();
+  cluster = await restoredCluster('b');
+  await cluster.start();
+  expect(await cluster.member('a').registry.tokens.list()).toMatchObject([limit]);
+});
+
 test('an xDS client keeps its endpoints until an instance has shown itself to the restored cluster', async () => {
   await cluster.start();
   for (const name of ['outdated', 'returns']) await cluster.member('a').registry.register(grpcInstance(name, 1));

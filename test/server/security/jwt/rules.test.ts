@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { type Identity, toIdentityRecord } from '../../../../src/api/access/identity.ts';
 import { readOptions } from '../../../../src/config/options.ts';
+import { type ReadLimit, seesShared } from '../../../../src/model/access/read-limits.ts';
+import { identityText } from '../../../../src/model/tokens.ts';
 import { inSeconds, newKey, saved, trusting } from './issuer.ts';
 
 const key = await newKey('k');
@@ -86,6 +89,31 @@ test('the rights on keys come from all matching rules, with their placeholders f
     write_keys: ['teams/a/', 'teams/d/'],
   });
   expect(normalFormOf(base)).not.toContain('-keys');
+});
+
+test('a JWT reads the services of each rule only in the environments of that rule', async () => {
+  const rules = [
+    { claims: { team: '{team}' }, 'read-services': ['{team}-*'], environments: ['staging'] },
+    { 'read-services': ['shared'], write: ['web'], environments: ['production'] },
+  ];
+  const identity = (await identify(rules, { team: 'shop' })) as Identity;
+  const sees = (name: string, environment: string) => seesShared(identity.readLimit as ReadLimit, name, environment);
+  const seenIn = (environment: string) =>
+    ['shop-a', 'shared', 'web', 'other'].filter((name) => sees(name, environment));
+  expect(['staging', 'production', 'development'].map(seenIn)).toEqual([['shop-a'], ['shared', 'web'], []]);
+  expect(identityText(toIdentityRecord(identity))).toBe(
+    'write web in production; read services shop-* in staging; read services shared, web in production',
+  );
+  expect(await identify([...rules, { write: ['db'] }], { team: 'shop' })).not.toHaveProperty('readLimit');
+  expect(normalFormOf(base)).not.toContain('read-services');
+});
+
+test('a claim can name a further environment, but not change its kind or its base', async () => {
+  const identifyIn = (environment: string, n: string) =>
+    identify([{ claims: { n: '{n}' }, write: ['web'], environments: [environment] }], { n });
+  expect(await identifyIn('pr-{n}-on-staging', '12')).toMatchObject({ environments: ['pr-12-on-staging'] });
+  await expect(identifyIn('pr-{n}-on-staging', '1-on-development')).rejects.toMatchObject({ code: 'unauthorized' });
+  await expect(identifyIn('staging-{n}', 'a-on-development')).rejects.toMatchObject({ code: 'unauthorized' });
 });
 
 test('the rights on sources come from all matching rules, with their placeholders filled in', async () => {
@@ -229,8 +257,13 @@ test.each([
   [{ sources: ['{other}'] }, 'must be in one of the claims'],
   [{ 'read-keys': ['app/*'] }, 'omit the *'],
   [{ admin: true, environments: ['staging'] }, 'an admin cannot be limited'],
+  [{ environments: ['{name}'], claims: { sub: '{name}' } }, 'a further environment'],
+  [{ environments: ['pr-{n}-on-staging'] }, '"environments": each {placeholder} must be in one of the claims'],
+  [{ 'read-services': [] }, 'name at least one service'],
+  [{ 'read-services': ['{name}'] }, '"read-services": each {placeholder} must be in one of the claims'],
+  [{ 'read-services': ['a'], backup: true }, 'can read all services'],
   [{ environments: [] }, 'name at least one environment'],
-  [{ environments: ['qa'] }, 'and add a tag'],
+  [{ environments: ['qa'] }, 'You may mean "staging-qa"'],
   [{ scopes: ['openid'] }, 'add "client-id"'],
   [{ 'client-secret-file': 'file' }, 'add "client-id"'],
   [{ 'client-id': 'ui', scopes: ['openid email'] }, 'each scope as its own entry'],

@@ -1,0 +1,108 @@
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { GatewayCalls } from '../../../../src/server/gateway/gateway-calls.ts';
+import { send } from '../../http.ts';
+import { bearer } from '../member-apis.ts';
+import { ask, hosting, type Request, succeed } from '../nodes/hosts.ts';
+import { useLimitedReader } from './fixture.ts';
+
+const cluster = useLimitedReader();
+
+describe.each(['url', 'gateway'] as const)('at the %s', (base) => {
+  const get = (path: string) => ask(cluster.apis[base], cluster.web, ['GET', path]);
+
+  test.each(['/catalog', '/overview', '/why/billing', '/locks', '/cluster?hash=true', '/history?cluster_events=true'])(
+    '%s is refused with the missing right',
+    async (path) => {
+      expect(await get(path)).toMatchObject({
+        status: 403,
+        body: { message: expect.stringContaining('needs the right to read all services') },
+      });
+    },
+  );
+
+  test('the metrics are refused', async () => {
+    expect((await send(cluster.apis[base], { path: '/metrics', headers: bearer(cluster.web) })).status).toBe(403);
+  });
+
+  test('a hidden service cannot be told from an unknown one', async () => {
+    const answers = await Promise.all(['secret-payroll', 'billing', 'unknown'].map((name) => get(`/services/${name}`)));
+    expect(answers.map(({ status }) => status)).toEqual([403, 200, 403]);
+    expect(answers[0]?.text).toContain('--read-services');
+  });
+
+  test('the status and the health have no findings', async () => {
+    const { cluster: member } = cluster.apis.secured.member;
+    member.drained = true;
+    try {
+      expect((await ask(cluster.apis[base], 'operator', ['GET', '/health'])).body).toHaveProperty('reason');
+      expect((await get('/health')).body).toMatchObject({ status: 'unhealthy' });
+      expect((await get('/health')).text).not.toMatch(/reason|"code"/);
+      expect((await get('/cluster')).body).toMatchObject({ advice: null, members: [{ reachable: true }] });
+    } finally {
+      member.drained = false;
+    }
+  });
+});
+
+test('a hidden lookup does not fail the others in the batch of a gateway', async () => {
+  const gateway = new GatewayCalls([cluster.apis.grpcAddress], { discover: false });
+  onTestFinished(() => gateway.close());
+  const lookups = ['secret-payroll', 'billing'].map((name) =>
+    gateway.getInstances(name, {}, { authToken: cluster.web }),
+  );
+  expect(await Promise.allSettled(lookups)).toMatchObject([
+    { reason: { code: 'forbidden' } },
+    { value: { value: [{ id: 'billing-1' }] } },
+  ]);
+});
+
+describe('the refusal of a write', () => {
+  let unlimited: string;
+  const rival = { node: { name: 'db-1', address: '10.9.9.1', meta: {}, version: '1.0.0' } };
+
+  beforeAll(async () => {
+    const { apis } = cluster;
+    unlimited = await apis.secured.create('unlimited', { write: ['web'], environments: ['staging'] });
+    const node = { node: { ...rival.node, address: 'secret.example' } };
+    const requests: Request[] = [
+      ['PUT', '/agent/service/register', { ID: 'taken', Name: 'secret-a', Check: { CheckID: 'ttl', TTL: '600s' } }],
+      ['PUT', '/catalog/register', { Node: 'far', Address: '10.0.0.9', Service: { ID: 'secret-b', Service: 'b' } }],
+      hosting('db-1', null, node),
+      hosting('db-1', { Name: 'secret-c', Port: 1 }, node),
+      ['POST', '/services', { name: 'wet-secret', version: '1.0.0', interfaces: { CLI: 'a' } }],
+    ];
+    for (const request of requests) await succeed(apis.url, 'operator', request);
+  });
+
+  const web = { Name: 'web', Meta: { environment: 'staging' } };
+
+  test.each<Request>([
+    ['PUT', '/agent/service/register', { ID: 'taken', ...web }],
+    ['PUT', '/agent/service/register', { ...web, Check: { CheckID: 'ttl', TTL: '60s' } }],
+    ['PUT', '/agent/service/deregister/taken'],
+    ['PUT', '/agent/check/pass/ttl'],
+    ['PUT', '/catalog/deregister', { Node: 'far' }],
+    hosting('db-1', web, rival),
+  ])('%s %s names the holder only to a token that may read it', async (...request) => {
+    expect((await ask(cluster.apis.url, unlimited, request)).text).toContain('secret');
+    const { status, text } = await ask(cluster.apis.url, cluster.web, request);
+    expect(status).toBeGreaterThanOrEqual(400);
+    expect(text).not.toContain('secret');
+  });
+
+  test('the drain of a node names no hidden service', async () => {
+    const token = await cluster.apis.secured.create('nodes', { write: ['manifest-agent'], read_services: ['web'] });
+    const answer = await ask(cluster.apis.url, token, ['PATCH', '/nodes/db-1/maintenance', { draining: true }]);
+    expect(answer).toMatchObject({ status: 403, text: expect.not.stringContaining('secret') });
+  });
+
+  test('"expect" suggests no hidden name', async () => {
+    const expecting = async (rights: object) => {
+      const name = `expecting-${Object.keys(rights).length}`;
+      const token = await cluster.apis.secured.create(name, { write: ['web-*'], ...rights });
+      return (await cluster.command(token, 'expect', 'web-secret', '1')).err;
+    };
+    expect(await expecting({})).toContain('wet-secret');
+    expect(await expecting({ read_services: ['billing'] })).toContain('Check both names');
+  });
+});

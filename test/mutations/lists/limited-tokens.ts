@@ -1,0 +1,39 @@
+import type { Mutation } from '../mutation.ts';
+
+const caughtIn = (file: string) => [{ test: `test/api/access/limited-readers/${file}.test.ts` }];
+
+/** The limit of a token that may read only some services. */
+export const limitedTokenMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A token gets a limit that a member of an earlier release would ignore',
+    file: 'src/registry/token-rows.ts',
+    search: 'if (read_services) return 14;',
+    replacement: '',
+    caughtBy: caughtIn('tokens'),
+  },
+  {
+    problem: null,
+    title: 'A watch continues after its token was narrowed, so its client keeps hidden instances for good',
+    file: 'src/registry/token-table.ts',
+    search: '? listed.visibilityRevision : revision;',
+    replacement: '? listed.visibilityRevision : undefined;',
+    caughtBy: caughtIn('tokens'),
+  },
+  {
+    problem: null,
+    title: 'The refusal of a taken id names a hidden service',
+    file: 'src/api/access/hidden-instances.ts',
+    search: 'readLimit !== undefined &&',
+    replacement: 'readLimit === null &&',
+    caughtBy: caughtIn('refusals'),
+  },
+  {
+    problem: null,
+    title: 'A lookup of a hidden service fails the other lookups in the batch of a gateway',
+    file: 'src/api/access/limited-readers.ts',
+    search: 'if (lookups.every(({ name }) => name === hidden.name)) checkLookup(hidden, reader);',
+    replacement: 'checkLookup(hidden, reader);',
+    caughtBy: caughtIn('refusals'),
+  },
+];
