@@ -6,7 +6,7 @@ import type { InstanceKey } from '../model/service.ts';
 /** An instance that a source has copied into the registry. */
 export interface Copy extends InstanceKey {
   readonly source: string;
-  readonly metadata: Pick<Metadata, 'environment'>;
+  readonly metadata: { readonly environment: Metadata['environment'] };
 }
 
 /** Finds an instance of a source by the service id that Consul's API shows for it. */

@@ -222,6 +222,7 @@ export class ScriptedRegistry {
       request,
       stayUpMs: 0,
       undoLine: () => 'UNDO',
+      report: (line: string) => run.lines.push(line),
       wallMs: this.time.monotonicMs,
       refuses: async ({ host }: { host: string }) => this.refusingHosts.includes(host),
       answers: async ({ host }: { host: string }) => this.answeringHosts.includes(host),
@@ -234,7 +235,6 @@ export class ScriptedRegistry {
       patience: waitMs === undefined ? undefined : { waitMs, text: `${waitMs / 1_000}s`, follow },
       isForced: request.force === true,
       command: words,
-      report: (line) => run.lines.push(line),
       async run() {
         run.commands++;
         const exitCode = command();

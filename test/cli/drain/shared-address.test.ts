@@ -44,7 +44,7 @@ async function beginRestart(id: string, request = {}): Promise<InstanceTarget> {
   const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
   const target = new InstanceTarget(
     { name, id },
-    { ...context, refuses: async () => false, answers: async () => false, undoLine: () => '' },
+    { ...context, refuses: async () => false, answers: async () => false, undoLine: () => '', report() {} },
   );
   await target.drain();
   return target;

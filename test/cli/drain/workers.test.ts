@@ -47,7 +47,7 @@ const draining = async () =>
 function targetOf(id: string, request = {}): InstanceTarget {
   const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
   const ports = { refuses: async () => false, answers: async () => false };
-  return new InstanceTarget({ name, id }, { ...context, ...ports, undoLine: () => '' });
+  return new InstanceTarget({ name, id }, { ...context, ...ports, undoLine: () => '', report() {} });
 }
 
 it.each([

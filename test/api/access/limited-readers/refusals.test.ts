@@ -76,19 +76,24 @@ describe('the refusal of a write', () => {
 
   const web = { Name: 'web', Meta: { environment: 'staging' } };
 
-  test.each<Request>([
+  const requests: Request[] = [
     ['PUT', '/agent/service/register', { ID: 'taken', ...web }],
     ['PUT', '/agent/service/register', { ...web, Check: { CheckID: 'ttl', TTL: '60s' } }],
     ['PUT', '/agent/service/deregister/taken'],
     ['PUT', '/agent/check/pass/ttl'],
     ['PUT', '/catalog/deregister', { Node: 'far' }],
     hosting('db-1', web, rival),
-  ])('%s %s names the holder only to a token that may read it', async (...request) => {
-    expect((await ask(cluster.apis.url, unlimited, request)).text).toContain('secret');
-    const { status, text } = await ask(cluster.apis.url, cluster.web, request);
-    expect(status).toBeGreaterThanOrEqual(400);
-    expect(text).not.toContain('secret');
-  });
+  ];
+
+  test.each(requests.map((request) => [request[1], request] as const))(
+    'at %s names the holder only to a token that may read it',
+    async (_, request) => {
+      expect((await ask(cluster.apis.url, unlimited, request)).text).toContain('secret');
+      const { status, text } = await ask(cluster.apis.url, cluster.web, request);
+      expect(status).toBeGreaterThanOrEqual(400);
+      expect(text).not.toContain('secret');
+    },
+  );
 
   test('the drain of a node names no hidden service', async () => {
     const token = await cluster.apis.secured.create('nodes', { write: ['manifest-agent'], read_services: ['web'] });

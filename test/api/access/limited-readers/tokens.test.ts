@@ -38,10 +38,10 @@ test('gRPC creates a limited token with a method of its own, and never with an e
   const call = (method: string, request: object, token = 'operator') =>
     cluster.apis.client.call(`manifest.v1.${method}`, request, bearer(token));
   const request = { token: { name: 'over-grpc', write: ['web'] } };
-  expect((await call('Admin/CreateLimitedToken', request)).details).toContain('Name at least one service');
-  const { response } = await call('Admin/CreateLimitedToken', { ...request, read_services: ['billing'] });
-  const { token } = (response as { token: { token: string } }).token;
-  expect((await call('Cluster/WhoAmI', {}, token)).response).toMatchObject({
+  expect(await call('Admin/CreateLimitedToken', request)).toMatchObject({ error: { field: 'read_services' } });
+  const created = await call('Admin/CreateLimitedToken', { ...request, read_services: ['billing'] });
+  const { token } = Object(created).response.token;
+  expect(Object(await call('Cluster/WhoAmI', {}, token)).response).toMatchObject({
     write: ['web'],
     read_services: ['billing'],
   });
