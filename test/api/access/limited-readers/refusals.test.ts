@@ -1,4 +1,7 @@
+import { pino } from 'pino';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { PrometheusMetrics } from '../../../../src/api/metrics/metrics.ts';
+import { createRestServer } from '../../../../src/api/rest/server.ts';
 import { GatewayCalls } from '../../../../src/server/gateway/gateway-calls.ts';
 import { send } from '../../http.ts';
 import { bearer } from '../member-apis.ts';
@@ -20,24 +23,19 @@ describe.each(['url', 'gateway'] as const)('at the %s', (base) => {
     },
   );
 
-  test('the metrics are refused', async () => {
-    expect((await send(cluster.apis[base], { path: '/metrics', headers: bearer(cluster.web) })).status).toBe(403);
-  });
-
   test('a hidden service cannot be told from an unknown one', async () => {
     const answers = await Promise.all(['secret-payroll', 'billing', 'unknown'].map((name) => get(`/services/${name}`)));
     expect(answers.map(({ status }) => status)).toEqual([403, 200, 403]);
     expect(answers[0]?.text).toContain('--read-services');
   });
 
-  test('the status and the health have no findings', async () => {
+  test('the health has no findings', async () => {
     const { cluster: member } = cluster.apis.secured.member;
     member.drained = true;
     try {
       expect((await ask(cluster.apis[base], 'operator', ['GET', '/health'])).body).toHaveProperty('reason');
       expect((await get('/health')).body).toMatchObject({ status: 'unhealthy' });
       expect((await get('/health')).text).not.toMatch(/reason|"code"/);
-      expect((await get('/cluster')).body).toMatchObject({ advice: null, members: [{ reachable: true }] });
     } finally {
       member.drained = false;
     }
@@ -56,14 +54,33 @@ test('a hidden lookup does not fail the others in the batch of a gateway', async
   ]);
 });
 
+test('a member and a gateway refuse their metrics', async () => {
+  const { apis, web } = cluster;
+  expect((await apis.secured.ask(web, 'GET', '/v1/metrics')).status).toBe(403);
+  const calls = new GatewayCalls([apis.grpcAddress], { discover: false });
+  onTestFinished(() => calls.close());
+  const own = {
+    authToken: null,
+    passTokenOn: true,
+    metrics: new PrometheusMetrics(),
+    logger: pino({ level: 'silent' }),
+  };
+  const gateway = createRestServer({ registry: calls, cluster: calls, ...own });
+  onTestFinished(() => gateway.close());
+  const url = await gateway.listen({ host: '127.0.0.1', port: 0 });
+  const statusFor = async (token: string) => (await send(url, { path: '/v1/metrics', headers: bearer(token) })).status;
+  expect([await statusFor(web), await statusFor('operator')]).toEqual([403, 200]);
+});
+
 describe('the refusal of a write', () => {
+  const hidden = /secret|10\.66\.6\.6/;
   let unlimited: string;
   const rival = { node: { name: 'db-1', address: '10.9.9.1', meta: {}, version: '1.0.0' } };
 
   beforeAll(async () => {
     const { apis } = cluster;
     unlimited = await apis.secured.create('unlimited', { write: ['web'], environments: ['staging'] });
-    const node = { node: { ...rival.node, address: 'secret.example' } };
+    const node = { node: { ...rival.node, address: '10.66.6.6' } };
     const requests: Request[] = [
       ['PUT', '/agent/service/register', { ID: 'taken', Name: 'secret-a', Check: { CheckID: 'ttl', TTL: '600s' } }],
       ['PUT', '/catalog/register', { Node: 'far', Address: '10.0.0.9', Service: { ID: 'secret-b', Service: 'b' } }],
@@ -88,10 +105,10 @@ describe('the refusal of a write', () => {
   test.each(requests.map((request) => [request[1], request] as const))(
     'at %s names the holder only to a token that may read it',
     async (_, request) => {
-      expect((await ask(cluster.apis.url, unlimited, request)).text).toContain('secret');
+      expect((await ask(cluster.apis.url, unlimited, request)).text).toMatch(hidden);
       const { status, text } = await ask(cluster.apis.url, cluster.web, request);
       expect(status).toBeGreaterThanOrEqual(400);
-      expect(text).not.toContain('secret');
+      expect(text).not.toMatch(hidden);
     },
   );
 

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { hashOf, newToken } from '../../../../src/api/access/secrets.ts';
 import { operations } from '../../../../src/api/operations.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { reminderOf } from '../../../../src/model/advice/findings.ts';
@@ -86,9 +87,15 @@ test('no token gets a limit until every member can enforce it', async () => {
 });
 
 test('a host gets the limit of its invitation', async () => {
-  const invited = await cluster.command('operator', 'nodes', 'invite', 'db-*', '--read-services', 'billing', '--json');
-  const invitation = JSON.parse(invited.out);
-  expect(invitation).toMatchObject({ read_services: ['billing'] });
+  const { secured } = cluster.apis;
+  const flags = ['--url', secured.url, '--token', adminToken, '--ca', caFile(), '--json'];
+  const invited = await run(['nodes', 'invite', 'db-*', '--read-services', 'billing', ...flags]);
+  const [secret, token] = [JSON.parse(invited.out).invitation.split('.')[1], newToken()];
+  await secured.ask(null, 'POST', '/v1/enrolments', { secret, node: 'db-1', token_hash: hashOf(token) });
+  expect((await secured.ask(token, 'GET', '/v1/whoami')).body).toMatchObject({
+    node: 'db-1',
+    read_services: ['billing'],
+  });
 });
 
 test.each(['url', 'gateway'] as const)('a view at the %s follows each change of what its token sees', async (base) => {
@@ -134,9 +141,9 @@ test('the status and "token create" name the settings that undo a limit, once a 
   const open = await startSecured({ anonymous: 'read', 'dns-port': `${dnsPort}` });
   onTestFinished(() => open.stop());
   await open.create('unlimited');
-  expect((await open.member.cluster.status()).findings).toEqual([]);
+  expect(reminderOf(await open.member.cluster.status())).toBeNull();
   const flags = ['--url', open.url, '--token', adminToken];
-  const { err } = await run(['token', 'create', 'web', '--read-services', 'billing', ...flags], {
+  const { out, err } = await run(['token', 'create', 'web', '--read-services', 'billing', ...flags], {
     environment: { MANIFEST_CA_FILE: caFile() },
   });
   expect(err.match(/^warning: .*$/gm)).toEqual([
@@ -144,7 +151,8 @@ test('the status and "token create" name the settings that undo a limit, once a 
     expect.stringContaining('--dns-allow'),
   ]);
   expect(reminderOf(await open.member.cluster.status())).toMatch(/--anonymous none.*--dns-allow/);
-  expect((await cluster.apis.secured.member.cluster.status()).findings).toEqual([]);
+  expect(reminderOf(await cluster.apis.secured.member.cluster.status())).toBeNull();
+  expect((await open.ask(out.trim(), 'GET', '/v1/cluster')).body).toMatchObject({ advice: null, findings: [] });
 });
 
 function caFile(): string {

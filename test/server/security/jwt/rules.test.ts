@@ -112,8 +112,8 @@ test('a claim can name a further environment, but not change its kind or its bas
   const identifyIn = (environment: string, n: string) =>
     identify([{ claims: { n: '{n}' }, write: ['web'], environments: [environment] }], { n });
   expect(await identifyIn('pr-{n}-on-staging', '12')).toMatchObject({ environments: ['pr-12-on-staging'] });
-  await expect(identifyIn('pr-{n}-on-staging', '1-on-development')).rejects.toMatchObject({ code: 'unauthorized' });
-  await expect(identifyIn('staging-{n}', 'a-on-development')).rejects.toMatchObject({ code: 'unauthorized' });
+  expect(await identifyIn('pr-{n}-on-staging', '1-on-development')).toMatchObject({ refused: 'forbidden' });
+  expect(await identifyIn('staging-{n}', 'a-on-development')).toMatchObject({ refused: 'forbidden' });
 });
 
 test('the rights on sources come from all matching rules, with their placeholders filled in', async () => {
