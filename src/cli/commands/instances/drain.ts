@@ -1,6 +1,6 @@
 import { shellWord } from '../../../base/text/shell-word.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { unlessBeyondReadLimit } from '../../../model/access/read-limits.ts';
+import { isBeyondReadLimit, unlessBeyondReadLimit } from '../../../model/access/read-limits.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
 import { shortfallIn } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -108,6 +108,7 @@ async function drain(typed: DrainPlan, flags: DrainFlags, at: string, io: Comman
   const subject =
     'node' in named ? named : await takeTurn(() => meantInstance(client, named, flags), patience, surroundings);
   const call = { client, plan: { ...typed, subject }, patience, surroundings, print };
+  if ('node' in subject && !flags.undo && !flags.force) await warnOfHiddenPrograms(call);
   try {
     if (command.length > 0) await restartWithCommand(call, at, io);
     else if ('node' in subject) await changeNode(call, subject.node);
@@ -142,6 +143,16 @@ async function changeInstance(call: Call, key: InstanceKey, io: CommandIo): Prom
     : await client.setMaintenance(update);
   await call.print(result, `${name}/${id} ${describe(result)}`);
   if (result.draining) await warnIfLast(client, name, id, io);
+}
+
+/** `refuseSelfRegistered` can protect only the programs that the token sees. */
+async function warnOfHiddenPrograms({ client, surroundings }: Call): Promise<void> {
+  // The figures are the cheapest report, and need no leader.
+  const isLimited = await client.calls.figures({ timeoutMs: 2_000 }).then(() => false, isBeyondReadLimit);
+  if (!isLimited) return;
+  surroundings.report(
+    'warning: this token may read only some services, so the drain cannot check whether the node runs other programs that have a minimum and register themselves',
+  );
 }
 
 async function changeNode({ client, plan, patience, surroundings, print }: Call, node: string): Promise<void> {

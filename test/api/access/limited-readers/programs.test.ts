@@ -58,7 +58,11 @@ test("a host agent works with a node's limited token, which sees no other node",
     expect(text, path).toContain('own-host');
     expect(text, path).not.toContain('secret');
   }
-  expect((await cluster.command(token, 'drain', '--node', 'own-host')).out).toContain('is draining, with 1 instance');
+  expect(await cluster.command(token, 'drain', '--node', 'own-host')).toMatchObject({
+    out: expect.stringContaining('is draining, with 1 instance'),
+    err: expect.stringContaining('cannot check whether the node runs other programs'),
+  });
+  expect((await cluster.command('all-services', 'drain', '--node', 'secret-host')).err).toBe('');
 });
 
 describe('MCP', () => {
