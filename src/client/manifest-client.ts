@@ -65,7 +65,7 @@ export type MemberAddresses = string | URL | readonly (string | URL)[];
 export interface ClientSettings extends Omit<CallSettings, 'environment'> {
   /**
    * The environment in which lookups, views and waits stay, and which `serve` and `expect` use. It applies neither to other
-   * registrations nor to locks. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all environments.
+   * registrations nor to locks. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all but the further ones.
    * Tests can pass an object with a clock instead.
    */
   readonly environment?: Environment | '' | CallSettings['environment'];

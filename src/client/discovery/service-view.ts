@@ -130,7 +130,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     const unfiltered = own
       ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }, environment)
       : undefined;
-    const reachedUnfiltered = (name: string) => unfiltered && unfiltered.#contents.reachedOf(name);
+    const reachedUnfiltered = (name: string) => (unfiltered ? unfiltered.#contents.reachedOf(name) : undefined);
     const scope = environment && { environment, reachedUnfiltered };
     this.#awaited = new AwaitedInstances(calls.facilities, keepMs, () => this.#dropOutdated());
     const report = (difference: RecordChange) => this.#report(difference);

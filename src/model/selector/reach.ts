@@ -19,9 +19,8 @@ export function stepsOf(caller: string): readonly Environment[] {
 }
 
 /** Returns whether a caller reaches an instance in `environment`. The instance itself need not be listed any more. */
-export function isReached(environment: string | undefined, caller: string, given: RunsIn | boolean): boolean {
+export function isReached(environment: string | undefined, caller: string, runsIn: RunsIn): boolean {
   if (environment === caller) return true;
-  const runsIn: RunsIn = typeof given === 'boolean' ? (step) => given && step === caller : given;
   const first = stepsOf(caller).find((step) => step === environment || runsIn(step));
   return first === environment;
 }

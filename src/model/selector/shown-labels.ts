@@ -3,8 +3,9 @@
  * tags or their `Meta`. So those fields must lead to the same instances as a selector does.
  */
 
-import { environmentIn } from '../consul/meta.ts';
+import { environmentIn, environmentKey } from '../consul/meta.ts';
 import type { ShownService } from '../consul/shown-service.ts';
+import { isFurther } from '../environment-names.ts';
 import type { Instance } from '../machine.ts';
 import { type ElectionLookup, isForeignTag, leaderLabel } from './selector.ts';
 
@@ -23,10 +24,18 @@ export function withTrueLabels(service: ShownService, instance: Instance, electi
   if (environment !== undefined && !tags.includes(environment)) tags.push(environment);
   if (isLeader && !tags.includes(leaderLabel)) tags.push(leaderLabel);
 
-  let { meta } = service;
-  // A source or an update can set the environment without changing the `Meta` that was registered. A name such as
-  // `qa` stays, because programs filter by it.
-  if (environment !== undefined && environmentIn(meta) !== environment) meta = { ...meta, environment };
+  let meta = environment === undefined ? service.meta : withEnvironment(service.meta, environment);
   if (isLeader || (meta.leader !== undefined && elections(instance))) meta = { ...meta, leader: String(isLeader) };
   return { ...service, tags, meta };
+}
+
+/**
+ * A source or an update can set the environment without changing the `Meta` that was registered. A name such as `qa` stays,
+ * because programs filter by it. A further environment needs both keys, so that a copy through Consul's API keeps it.
+ */
+function withEnvironment(meta: ShownService['meta'], environment: string): ShownService['meta'] {
+  const isTrue = environmentIn(meta) === environment;
+  const hasKey = isFurther(environment) || Object.hasOwn(meta, environmentKey);
+  if (isTrue && !hasKey) return meta;
+  return { ...meta, environment, ...(hasKey && { [environmentKey]: environment }) };
 }

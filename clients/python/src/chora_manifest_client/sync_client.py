@@ -97,7 +97,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             ssl_context: your own TLS settings, instead of ``ca_file``.
             environment: a name such as ``production`` or ``pr-12-on-staging``. Lookups, caches and waits stay in it, and
                 ``serve`` registers in it. It applies neither to other registrations nor to locks. Default: the variable
-                ``MANIFEST_ENVIRONMENT``; ``""`` means all environments. Tests can pass an ``Environment`` with time and
+                ``MANIFEST_ENVIRONMENT``; ``""`` means all but the further ones. Tests can pass an ``Environment`` with time and
                 randomness instead.
 
         Raises:

@@ -1,0 +1,32 @@
+import type { Mutation } from '../mutation.ts';
+
+const ofClients = 'test/client-cases/environment.test.ts';
+const ofLabels = 'test/api/selector/previews.test.ts';
+
+/** Faults of the fallback from a preview to its base. */
+export const previewMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A client in a preview falls back to the base if a filter hides its own instances',
+    file: 'src/client/discovery/environment-table.ts',
+    search: ' || step === unfiltered',
+    replacement: '',
+    caughtBy: [{ test: ofClients, named: 'a broken preview does not fall back' }],
+  },
+  {
+    problem: null,
+    title: 'After a loss of data, the callers in a preview reach the base until the preview registers again',
+    file: 'src/client/discovery/view-contents.ts',
+    search: 'isPreview(metadata?.environment)',
+    replacement: 'false',
+    caughtBy: [{ test: ofClients, named: 'the return of the base' }],
+  },
+  {
+    problem: null,
+    title: 'A tag with the form of a preview finds all instances of staging',
+    file: 'src/model/selector/selector.ts',
+    search: 'hasLabel(instance, preview)',
+    replacement: 'instance.registration.metadata.environment === preview',
+    caughtBy: [{ test: ofLabels, named: 'a tag with the form of a preview stays a tag' }],
+  },
+];
