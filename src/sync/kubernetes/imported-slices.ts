@@ -3,8 +3,9 @@
 import { isIP } from 'node:net';
 import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { endpointsOf, type InterfaceEndpoint } from '../../model/endpoints.ts';
-import { environmentProblem, environmentSpelled, longName } from '../../model/environment-names.ts';
+import { environmentProblem, isEnvironment, isFurther, longName } from '../../model/environment-names.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { reachedAmong } from '../../model/selector/reach.ts';
 import { choiceOf, chosenRecords, conditionOfRecord, never } from '../../model/traffic.ts';
 import { compareText, labelProblem, protocolOf, shortHash } from './names.ts';
 import {
@@ -34,6 +35,15 @@ const states = [
   { ready: false, serving: false, terminating: false },
 ] as const;
 
+/** A label selects exactly its environment, or the base for a service that a preview does not run. */
+function selectedBy(label: string | undefined, records: readonly InstanceRecord[]): readonly InstanceRecord[] {
+  if (!label) return records.filter(({ metadata }) => !isFurther(metadata.environment));
+  if (!isEnvironment(label)) return [];
+  return reachedAmong(records, label, ({ metadata }) => metadata.environment).filter(
+    ({ metadata }) => metadata.environment,
+  );
+}
+
 /** Returns why a Service cannot get imported instances, or `null` if it can. */
 function obstacleTo({ metadata, spec }: Service): string | null {
   if (spec.type === 'ExternalName') return 'its type is ExternalName, which uses no endpoints. Change it to ClusterIP.';
@@ -57,12 +67,13 @@ export function importedSlices(
   if (obstacle !== null)
     return { slices: [], problems: [`the Service ${keyOf(service)} gets no endpoints: ${obstacle}`] };
   const environment = longName(service.metadata.labels?.[labels.environment]);
-  const candidates = records.filter(
-    (record) => record.source !== source && (!environment || record.metadata.environment === environment),
+  const candidates = selectedBy(
+    environment,
+    records.filter((record) => record.source !== source),
   );
   const ports = service.spec.ports ?? [];
   const problems = new Set<string>();
-  if (environment && !environmentSpelled(environment))
+  if (environment && !isEnvironment(environment))
     problems.add(
       `the label ${labels.environment} of the Service ${keyOf(service)} ${environmentProblem(environment)}.`,
     );

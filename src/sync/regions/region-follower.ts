@@ -1,6 +1,7 @@
 import { asRegistryError, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { onAbort } from '../../client/calls/ending.ts';
 import type { WatchCallOptions } from '../../client/calls/watches.ts';
+import { allEnvironments } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
@@ -177,9 +178,10 @@ export class RegionFollower implements Origin {
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #watch(): Promise<void> {
     const from = this.#isRefillDue() ? null : this.#revision;
+    const { services, environment } = this.#options;
     const query = {
-      services: this.#options.services,
-      ...(this.#options.environment !== undefined && { environment: this.#options.environment }),
+      services,
+      ...(environment === undefined ? { include_environment: allEnvironments } : { environment }),
       ...(from === null ? { initial: true } : { from }),
       ...(this.#knowsRegions && { consul: true, progress: progressSeconds }),
     };

@@ -244,6 +244,24 @@ describe('the import', () => {
     expect(endpointsOf(records, staging)).toEqual(['http 192.0.2.2 1 ready']);
   });
 
+  test.each([
+    [undefined, [1, 2]],
+    ['staging', [2]],
+    ['staging-qa', [3]],
+    ['staging-uat', []],
+    ['pr-12-on-staging', [4]],
+    ['pr-13-on-staging', [2]],
+    ['ann-on-staging-qa', [3]],
+    ['qa', []],
+  ])('imports for the environment %s only the instances %j', (environment, numbers) => {
+    const places = [undefined, 'staging', 'staging-qa', 'pr-12-on-staging'] as const;
+    const records = places.map((environment, at) =>
+      record(`i${at}`, `192.0.2.${at + 1}:1`, { metadata: environment ? { environment } : {} }),
+    );
+    const importing = service('db', { ...label, ...(environment && { 'chora-manifest/environment': environment }) });
+    expect(endpointsOf(records, importing)).toEqual(numbers.map((number) => `http 192.0.2.${number} 1 ready`));
+  });
+
   test('splits more than 1,000 endpoints into several slices', () => {
     const records = Array.from({ length: 1_001 }, (_, i) => record(`i${i}`, `10.0.${i >> 8}.${i & 255}:1`));
     expect(importedSlices('k1', db, records).slices.map(({ endpoints }) => endpoints?.length)).toEqual([1_000, 1]);

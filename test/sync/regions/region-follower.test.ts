@@ -211,6 +211,13 @@ test('copies nothing from another region behind the same addresses', async () =>
   expect(statuses()).toEqual({ 'us-a': 'up' });
 });
 
+test('asks for the further environments too, unless it copies one environment', async () => {
+  const { region, follow } = world('a');
+  const watch = vi.spyOn(region, 'watch');
+  await follow();
+  expect(watch.mock.calls[0]?.[0]).toMatchObject({ include_environment: '*' });
+});
+
 test('watches one environment, and removes the copy of an instance that leaves it', async () => {
   const { region, follow, statuses } = world('a', 'b');
   const watch = vi.spyOn(region, 'watch');

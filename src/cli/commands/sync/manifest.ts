@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 import { isUntrusted } from '../../../client/calls/call-errors.ts';
-import { environmentProblem, environmentSpelled } from '../../../model/environment-names.ts';
+import { environmentProblem, parseEnvironment } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { membersService } from '../../../model/members-service.ts';
 import { datacenterKeywords, defaultDistance, maxDistance } from '../../../model/regions/datacenters.ts';
@@ -43,11 +43,7 @@ export function addRegionSync(sync: CommandWithHelp, io: CommandIo): void {
     .option('--from-ca <FILE>', 'file with the CA of the peer region', once)
     .option('--from-token-file <FILE>', 'file with a token that may read the peer region', once)
     .option('--service <NAME>', 'copy only this service; can be repeated', collect)
-    .option(
-      '--environment <NAME>',
-      'copy only instances with this environment: development, staging or production',
-      once,
-    )
+    .option('--environment <NAME>', 'copy only instances with this environment, such as production', once)
     .option('--max-instances <N>', 'copy at most this many instances (default: as many as fit the heap)', once);
   const sourceHelp = "name of the peer region in this registry (default: the peer region's --datacenter)";
   addSyncOptions(command, { sourceHelp, unknownAfter: `${defaultUnknownAfter}s` })
@@ -63,7 +59,7 @@ async function syncRegion(urls: string, flags: RegionFlags, io: CommandIo): Prom
     ...limitsOf(flags),
     distance: parseDistance(flags),
     services: parseServices(flags),
-    environment: parseEnvironment(flags),
+    environment: environmentIn(flags),
   };
   if (flags.source !== undefined && datacenterKeywords.includes(flags.source)) {
     const message = `--source cannot be "${flags.source}", because the filter datacenter gives that word another meaning`;
@@ -116,8 +112,8 @@ function parseDistance({ distance }: RegionFlags): number {
   throw usageError(`--distance must be a whole number from 1 to ${maxDistance}, not "${distance}"`);
 }
 
-function parseEnvironment({ environment }: RegionFlags): string | undefined {
-  const spelled = environmentSpelled(environment);
+function environmentIn({ environment }: RegionFlags): string | undefined {
+  const spelled = parseEnvironment(environment);
   if (environment === undefined || spelled) return spelled;
   throw usageError(`--environment ${environmentProblem(environment)}`);
 }

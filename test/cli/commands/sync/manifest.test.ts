@@ -15,6 +15,14 @@ async function peerRegion(datacenter: string | undefined, records: readonly obje
   const tokens = new Set<string | undefined>();
   const server = createServer(({ url = '', headers }, response) => {
     tokens.add(headers.authorization);
+    if (url.includes('include_environment')) {
+      // The peer region answers as release 0.6.0 does.
+      response.writeHead(400, { 'content-type': 'application/json', 'x-manifest-index': '7' });
+      const field = 'include_environment';
+      return void response.end(
+        JSON.stringify({ error: 'invalid_parameter', message: `Unknown parameter ${field}.`, field }),
+      );
+    }
     if (url.startsWith('/v1/watch')) {
       response.writeHead(200, { 'content-type': 'text/event-stream' });
       for (const each of records) response.write(`event: current\ndata: ${JSON.stringify(each)}\n\n`);
