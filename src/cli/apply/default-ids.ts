@@ -5,13 +5,26 @@
  */
 
 import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { isFurther, isPreview, longName } from '../../model/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../model/records.ts';
-import { environmentsOf, type Findable, furtherEnvironmentsOf, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
+import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
 type Wanted = Findable & Pick<Registration, 'name' | 'id'>;
 
 const hasAddressesOf = (one: Findable, other: Findable): boolean =>
   Object.values(other.interfaces).every((address) => Object.values(one.interfaces).includes(address));
+
+/**
+ * Returns the default id of a service's first entry in a file. Further entries add a number. The id has the name of a
+ * further environment, because such an environment is often deployed from the same files as staging.
+ */
+export function firstDefaultId(name: string, environment: unknown): string {
+  const named = longName(environment);
+  return isFurther(named) ? `${name}-${named}` : name;
+}
+
+const hasDefaultId = ({ name, id, metadata }: Wanted): boolean =>
+  [id, id.replace(/-\d+$/, '')].includes(firstDefaultId(name, metadata.environment));
 
 /** An edit can give an instance its first environment. */
 const isEditOf = (entry: Findable, before: Findable): boolean =>
@@ -25,10 +38,11 @@ export function replacementRefusal(entry: Wanted, before: Findable, siblings: re
   if (isEditOf(entry, before)) return undefined;
   const { id } = entry;
   if (placeOf(before) !== placeOf(entry)) {
-    const ownId = `${id}-${furtherEnvironmentsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
+    const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
+    const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));
     return (
       `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(entry)}. ` +
-      `Add "id: ${ownId}" for a separate instance, or "id: ${id}" to move this one.`
+      `Add "id: ${ownId}" for a separate instance${cannotMove ? '' : `, or "id: ${id}" to move this one`}.`
     );
   }
   const kept = new Set(lookupsOf(entry));
@@ -57,7 +71,7 @@ export function twinRefusal(
     (other) =>
       other.name === name &&
       other.permanent &&
-      [other.id, other.id.replace(/-\d+$/, '')].includes(name) &&
+      hasDefaultId(other) &&
       placeOf(other) === placeOf(entry) &&
       hasAddressesOf(entry, other) &&
       !(before && placeOf(before) === placeOf(other) && hasAddressesOf(before, other)),
@@ -65,6 +79,27 @@ export function twinRefusal(
   return (
     twin &&
     `The entry has no id, and its address belongs to ${name}/${twin.id}. Add "id: ${twin.id}" to the entry. To remove an instance, use "deregister".`
+  );
+}
+
+/**
+ * An entry without an id gets another id when it is edited into a separate environment, so its earlier instance stays.
+ * @param unmentioned the listed instances that no entry replaces
+ */
+export function leftBehindWarning(entry: Wanted, unmentioned: readonly InstanceRecord[]): string | undefined {
+  const { environment } = entry.metadata;
+  if (!isFurther(environment) || isPreview(environment)) return undefined;
+  const earlier = unmentioned.find(
+    (other) =>
+      other.name === entry.name &&
+      other.permanent &&
+      hasDefaultId(other) &&
+      !isFurther(other.metadata.environment) &&
+      hasAddressesOf(entry, other),
+  );
+  return (
+    earlier &&
+    `${earlier.name}/${earlier.id} has the same address, and stays in ${placeOf(earlier)}. If the entry replaces that instance, remove it with "deregister".`
   );
 }
 

@@ -37,18 +37,18 @@ export function environmentsOf({ metadata: { environment, tags = [] } }: Findabl
 }
 
 /** Returns the tags that name a part of the instance's environment, such as `qa`. */
-export function furtherEnvironmentsOf({ metadata: { environment, tags = [] } }: Findable): readonly string[] {
-  const isFurther = (tag: string) => {
+export function environmentPartsOf({ metadata: { environment, tags = [] } }: Findable): readonly string[] {
+  const isPart = (tag: string) => {
     const meant = environmentOfWord(tag);
     return meant !== undefined && meant === (environment ?? meant) && !namesEnvironment(tag);
   };
-  return [...new Set(tags.filter(isFurther))].sort();
+  return [...new Set(tags.filter(isPart))].sort();
 }
 
 /** Names the environment of an instance in a message, such as `staging (qa)`. */
 export function placeOf(instance: Findable): string {
-  const further = furtherEnvironmentsOf(instance).join(', ');
-  return `${environmentsOf(instance).join(' and ') || 'no environment'}${further && ` (${further})`}`;
+  const parts = environmentPartsOf(instance).join(', ');
+  return `${environmentsOf(instance).join(' and ') || 'no environment'}${parts && ` (${parts})`}`;
 }
 
 /** Whether both lead to the same server. A command such as `psql` decides only for an instance without a network address. */

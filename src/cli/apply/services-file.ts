@@ -8,6 +8,7 @@ import { parseMaintenance } from '../../model/validation/validation.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
+import { firstDefaultId } from './default-ids.ts';
 import { type FileLocation, type InputFile, placesIn, type ValuePath } from './input-files.ts';
 
 export interface FileEntry {
@@ -40,10 +41,11 @@ export function entriesIn(files: readonly InputFile[]): readonly FileEntry[] {
 function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[] {
   // The numbers begin again in each file, so that an id does not depend on which other files are applied.
   const withoutId = new Map<string, number>();
-  const nextId = (name: string) => {
-    const count = (withoutId.get(name) ?? 0) + 1;
-    withoutId.set(name, count);
-    return count === 1 ? name : `${name}-${count}`;
+  const nextId = (name: string, environment: unknown) => {
+    const first = firstDefaultId(name, environment);
+    const count = (withoutId.get(`${name}/${first}`) ?? 0) + 1;
+    withoutId.set(`${name}/${first}`, count);
+    return count === 1 ? first : `${first}-${count}`;
   };
   const entries: FileEntry[] = [];
   const mistakes: Mistake[] = [];
@@ -69,7 +71,7 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
   throw usageError(`${file.source} has mistakes, so nothing was applied:\n  ${lines}`);
 }
 
-function parseBody(value: unknown, nextId: (name: string) => string): Fields {
+function parseBody(value: unknown, nextId: (name: string, environment: unknown) => string): Fields {
   if (!isObject(value)) throw invalid(`It must be an object such as ${example}.`);
   // A record that was read has a lease, which would make a second change fail. A record of the history also has `changed`.
   const { lease_id: _lease, changed: _changed, ...given } = value;
@@ -81,7 +83,8 @@ function parseBody(value: unknown, nextId: (name: string) => string): Fields {
   const { draining, weight } = given;
   if (draining !== undefined || weight !== undefined)
     parseMaintenance({ name: 'valid', id: 'valid', draining, weight });
-  const id = isName(given.name) && !('id' in given) ? nextId(given.name) : undefined;
+  const id =
+    isName(given.name) && !('id' in given) ? nextId(given.name, Object(given.metadata).environment) : undefined;
   return { id, version: '0.0.0', permanent: true, ...withTimesInSeconds(given) };
 }
 

@@ -4,16 +4,16 @@
  * take effect gets a warning.
  */
 
-import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { printable } from '../../base/text/printable.ts';
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
+import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
-import { lostTagsWarning, moveWarning, replacementRefusal, twinRefusal } from './default-ids.ts';
+import { leftBehindWarning, lostTagsWarning, moveWarning, replacementRefusal, twinRefusal } from './default-ids.ts';
 import type { Findable } from './lookups.ts';
 import { maintenanceFor, readOnlyWarnings } from './read-only-fields.ts';
 import { copyWarning, hiddenPartsRefusal, nullWarning, updateFor } from './read-records.ts';
@@ -55,10 +55,17 @@ export async function nativeSteps(
   const remaining = remainingByName(entries, listed);
   const refusals = refusalsOf(entries, listed);
   if (refusals.length > 0) return [refusingStep(refusals)];
+  const mentioned = new Set(entries.map(({ complete }) => keyOf(complete)));
+  const unmentioned = byName([...listed.values()].filter((record) => !mentioned.has(keyOf(record))));
   return entries.map((entry) => {
     const { name, id, metadata } = entry.complete;
     const before = listed.get(keyOf(entry.complete));
-    const warnings = [isDryRun && minUpProblem(metadata), ignoredEnvironmentWarning(metadata, 'metadata.environment'), ...warningsOf(entry, before, remaining.get(name) ?? [])];
+    const warnings = [
+      isDryRun && minUpProblem(metadata),
+      ignoredEnvironmentWarning(metadata, 'metadata.environment'),
+      !before && entry.hasDefaultId && leftBehindWarning(entry.complete, unmentioned.get(name) ?? []),
+      ...warningsOf(entry, before, remaining.get(name) ?? []),
+    ];
     return {
       name,
       id,

@@ -20,8 +20,10 @@ export async function followedAmong(
   for (const entry of sources.length > 0 ? entries : []) {
     const name = nativeName(entry.Service.Service);
     if (!idsByService.has(name)) {
-      const instances = await read(`/v1/services/${name}/instances`, instanceList);
-      idsByService.set(name, new Set(instances?.map(({ id }) => id)));
+      // A lookup by the source also finds the instances in further environments.
+      const path = `/v1/services/${name}/instances`;
+      const lists = await Promise.all(sources.map((each) => read(`${path}?source=${each.name}`, instanceList)));
+      idsByService.set(name, new Set(lists.flatMap((instances) => instances?.map(({ id }) => id) ?? [])));
     }
     const source = sources.find((each) => idsByService.get(name)?.has(syncedId(entry, each.name)));
     if (source) followed.set(entry, source.name);

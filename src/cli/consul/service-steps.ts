@@ -1,4 +1,3 @@
-import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { z } from 'zod';
 import { printable } from '../../base/text/printable.ts';
 import type { ManifestClient } from '../../client/index.ts';
@@ -15,6 +14,7 @@ import type { Findable } from '../apply/lookups.ts';
 import { leaseWarning } from '../apply/running-programs.ts';
 import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
+import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { agentSelf } from './connect.ts';
@@ -84,8 +84,10 @@ export async function consulSteps(
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
     const predict = (): StepOutcome => (isNew ? { result: 'created' } : predicted(changed, differences));
-    const ignored = ignoredEnvironmentWarning(service.body.metadata, 'the environment in meta');
-    const warning = printable([...metaProblems(service.definition.meta), ignored, ...warnings].filter(Boolean).join(' '));
+    const ignored = ignoredEnvironmentWarning(service.entry.complete.metadata, 'the environment in meta');
+    const warning = printable(
+      [...metaProblems(service.definition.meta), ignored, ...warnings].filter(Boolean).join(' '),
+    );
     return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
 }

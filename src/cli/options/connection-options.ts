@@ -2,11 +2,12 @@ import { Option } from 'commander';
 import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
-import { ManifestClient } from '../../client/index.ts';
+import type { ManifestClient } from '../../client/index.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { orUsageError } from '../terminal/exit-codes.ts';
 import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
 import { type OutputFormat, outputOption } from '../terminal/output.ts';
+import { CommandClient } from './command-client.ts';
 import { addSecretOptions, type MemberCredentials, type MemberFlags, useMemberOptions } from './config-option.ts';
 import { parseDurationMs } from './flag-values.ts';
 import { needsToken } from './member-token.ts';
@@ -166,7 +167,7 @@ async function connect(
   };
   const ca = readCa(flags);
   // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
-  return orUsageError(urlPrefix, () => new ManifestClient(flags.url, { ...settings, authToken, ca, environment: '' }));
+  return orUsageError(urlPrefix, () => new CommandClient(flags.url, { ...settings, authToken, ca, environment: '' }));
 }
 
 /** @throws CommandError that names `option`, if the file cannot be used */

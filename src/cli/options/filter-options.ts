@@ -19,6 +19,7 @@ export interface FilterFlags {
   readonly interface?: string;
   readonly metadata?: readonly string[];
   readonly datacenter?: string;
+  readonly includeEnvironment?: string;
 }
 
 const filtersHeading = 'Filters:';
@@ -85,7 +86,7 @@ export function filterFrom(flags: FilterFlags, names: readonly string[] = []): I
   );
   const filter: Partial<Record<keyof InstanceFilter, unknown>> = {};
   for (const [parameter, { field, option }] of Object.entries(filterParameters)) {
-    const value = values.get(option.flag);
+    const value = values.get(option.flag.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()));
     if (value === undefined || parameter === 'metadata.KEY') continue;
     if (field === 'metadata') metadata.push([parameter, value]);
     else filter[field] = value;

@@ -48,7 +48,7 @@ export function addMetadataOptions(command: CommandWithHelp): CommandWithHelp {
     .option('--tag <TAG>', 'tag to find it by; can be repeated', collect)
     .option('--dependency <SERVICE>', 'service that it needs; can be repeated', collect)
     .option('--description <TEXT>', 'what the service does')
-    .option('--environment <NAME>', 'where it runs: development, staging or production')
+    .option('--environment <NAME>', 'where it runs, such as production, staging-qa or pr-12-on-staging')
     .option(
       '--region <NAME>',
       "region in the metadata of the instance; it is independent of the cluster's --datacenter",

@@ -1,5 +1,6 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
+import { isFurther } from '../../model/environment-names.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -50,9 +51,14 @@ const columns: readonly Column<InstanceRecord>[] = [
   { title: 'TAGS', value: ({ metadata }) => listed(metadata?.tags) },
 ];
 
+const environmentColumn: Column<InstanceRecord> = {
+  title: 'ENVIRONMENT',
+  value: ({ metadata }) => metadata?.environment ?? '',
+};
+
 const wideColumns: readonly Column<InstanceRecord>[] = [
   ...columns,
-  { title: 'ENVIRONMENT', value: ({ metadata }) => metadata?.environment ?? '' },
+  environmentColumn,
   { title: 'REGION', value: ({ metadata }) => metadata?.region ?? '' },
   { title: 'OWNER', value: ({ metadata }) => metadata?.owner ?? '' },
   { title: 'DEPENDENCIES', value: ({ metadata }) => listed(metadata?.dependencies) },
@@ -101,11 +107,13 @@ const datacenterColumn: Column<InstanceRecord> = {
 
 /**
  * The columns for `permanent`, copies, sources, nodes, minimums, candidates and checks appear only if an instance has a value
- * for them. The source of a copy does not count, because it equals the region.
+ * for them. The source of a copy does not count, because it equals the region. The narrow table shows the environment
+ * only if an instance is in a further one.
  */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
     ...(isWide ? wideColumns : columns),
+    ...(!isWide && records.some(({ metadata }) => isFurther(metadata?.environment)) ? [environmentColumn] : []),
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
     ...(records.some(({ datacenter }) => datacenter) ? [datacenterColumn] : []),
     ...(records.some(({ source, datacenter }) => source && !datacenter) ? [sourceColumn] : []),

@@ -58,6 +58,7 @@ A file:
       checks: [{ type: http, target: /health, interval: 5s }]
 
 The default version is 0.0.0. Entries without an id are named postgres, postgres-2, and so on.
+In a further environment, the ids have its name, as in postgres-staging-qa.
 `)
     .action((paths: string[], flags: ApplyFlags) => apply(paths, flags, io));
 }

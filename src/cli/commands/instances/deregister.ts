@@ -1,21 +1,19 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
-import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
-import { parseInstanceWords } from '../../options/flag-values.ts';
+import { addConnectionOptions, clientFor } from '../../options/connection-options.ts';
+import { once, parseInstanceWords } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
-
-interface DeregisterFlags extends ConnectionFlags {
-  readonly reason?: string;
-}
+import { type DeregisterFlags, deregisterAll } from './deregister-all.ts';
 
 /** The command waits at most this long for the read that tells whether an agent owns the instance. */
 const adviceMs = 2_000;
 
 export function addDeregisterCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('deregister'))
-    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[NAME]', 'name of the service, or NAME/ID (required without --all)')
     .argument('[ID]', 'id of the instance (required without NAME/ID)')
     .summary('remove an instance from the registry')
     .description(
@@ -24,13 +22,22 @@ export function addDeregisterCommand(program: CommandWithHelp, io: CommandIo): v
         'To take it out of use, stop it, or see "chora-manifest drain".',
     )
     .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
+    .option('--all', 'remove all instances of a further environment, such as a preview')
+    .option('--environment <NAME>', 'the environment for --all, such as pr-12-on-staging', once)
     .addExamples(`
   $ chora-manifest deregister billing billing-1a2b3c4d --reason "the host was retired"
   $ chora-manifest deregister billing billing-1a2b3c4d --token-file /run/secrets/manifest-token
+  $ chora-manifest deregister --environment pr-12-on-staging --all
 `)
-    .action((name: string, id: string | undefined, flags: DeregisterFlags) =>
-      deregister(...parseInstanceWords(name, id), flags, io),
-    );
+    .action((name: string | undefined, id: string | undefined, flags: DeregisterFlags) => {
+      if (flags.all && name !== undefined)
+        throw usageError('--all removes the instances of all services, so omit NAME');
+      if (flags.all) return deregisterAll(flags, io);
+      if (flags.environment !== undefined)
+        throw usageError('--environment needs --all; a name and an id need no environment');
+      if (name === undefined) throw usageError("missing required argument 'NAME'");
+      return deregister(...parseInstanceWords(name, id), flags, io);
+    });
 }
 
 async function deregister(name: string, id: string, flags: DeregisterFlags, io: CommandIo): Promise<void> {

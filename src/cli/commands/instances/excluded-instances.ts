@@ -6,6 +6,8 @@ import { filterParameters } from '../../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../../model/service.ts';
+import { defaultVisibility, naming, showsEnvironment } from '../../../model/visibility.ts';
+import { inAllEnvironments } from '../../options/command-client.ts';
 
 /** An explanation reads at most this many instances, and has at most `maxLines` lines. */
 const maxRead = 1_000;
@@ -28,7 +30,7 @@ export async function exclusionsOf(calls: RegistryCalls, filter: InstanceFilter)
   const { services, version = '' } = filter;
   // If the filter names services, all their instances are explained. Otherwise only the version condition is dropped,
   // because the explanation would list every instance in the registry.
-  const wider = services ? { services } : { ...filter, version: undefined };
+  const wider = services ? inAllEnvironments({ services }) : { ...filter, version: undefined };
   const datacenter = filter.datacenter === nearestDatacenter ? allDatacenters : filter.datacenter;
   const instances = await calls
     .list({ ...wider, ...(datacenter && { datacenter }), limit: maxRead }, { timeoutMs })
@@ -40,9 +42,9 @@ export async function exclusionsOf(calls: RegistryCalls, filter: InstanceFilter)
   let preReleaseHint: string | null = null;
   for (const record of instances) {
     const options = unmetOptions(record, filter);
-    if (options.length === 0) continue;
     const state = filter.status === 'serving' && record.draining ? 'draining' : record.status;
-    lines.add(`${record.name} ${record.version} (${state}) does not match ${options.join(', ')}`);
+    const problem = options.length > 0 ? `does not match ${options.join(', ')}` : hiddenEnvironmentOf(record, filter);
+    if (problem !== null) lines.add(`${record.name} ${record.version} (${state}) ${problem}`);
     if (options.join() === '--version' && semver.satisfies(record.version, version, { includePrerelease: true })) {
       if (semver.prerelease(record.version) === null || semver.valid(version) !== null) continue;
       preReleaseHint ??= `a range omits pre-releases; to include this one, use --version '${version} || ${record.version}'`;
@@ -59,6 +61,11 @@ export async function unknownRegionOf(calls: RegistryCalls, { datacenter }: Inst
     () => null,
     (error: unknown) => (error instanceof RegistryError && error.field === 'datacenter' ? error.message : null),
   );
+}
+
+function hiddenEnvironmentOf({ metadata: { environment } }: InstanceRecord, filter: InstanceFilter): string | null {
+  const named = [filter.environment, filter.include_environment].flatMap((each) => each ?? []);
+  return showsEnvironment(naming(defaultVisibility, named), environment) ? null : `needs --environment ${environment}`;
 }
 
 /** The record comes from a requested region, so the region is never the reason. */

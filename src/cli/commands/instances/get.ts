@@ -1,6 +1,6 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
-import { withLongNames } from '../../../model/environment-names.ts';
+import { allEnvironments, isFurther, withLongNames } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../../model/service.ts';
@@ -47,11 +47,25 @@ async function get(name: string, id: string | undefined, flags: GetFlags, io: Co
     const what =
       id === undefined ? `No instance of the service '${name}'` : `No instance '${id}' of the service '${name}'`;
     const message = `${what} is ${leader ? 'the leader' : 'registered'}${whereOf(filter, environment)}.`;
-    const hint = leader || datacenter !== undefined ? null : await hintAtRegions(client.calls, name, filter);
+    const hint = leader || datacenter !== undefined ? null : await hintElsewhere(client.calls, name, filter);
     if (hint !== null) throw new CommandError(`${message} [service_not_found]`, exitCodes.notFound, hint);
     throw new RegistryError('service_not_found', message);
   }
   io.write(await renderRecords(records, flags.output, io.colour, id === undefined ? records : records[0]));
+}
+
+async function hintElsewhere(calls: RegistryCalls, name: string, filter: InstanceFilter): Promise<string | null> {
+  const hints = await Promise.all([hintAtEnvironments(calls, name, filter), hintAtRegions(calls, name, filter)]);
+  return hints[0] ?? hints[1];
+}
+
+/** Returns `null` if no further environment has the service, or if the registry does not say so within a second. */
+async function hintAtEnvironments(calls: RegistryCalls, name: string, asked: InstanceFilter): Promise<string | null> {
+  if (asked.environment !== undefined || asked.instance_id !== undefined) return null;
+  const filter = { include_environment: allEnvironments };
+  const found = await calls.getInstances(name, filter, { timeoutMs: 1_000 }).catch(() => null);
+  const environment = found?.value.map(({ metadata }) => metadata.environment).find(isFurther);
+  return environment ? `the service runs in ${environment}; to look there, add --environment ${environment}` : null;
 }
 
 /** Returns `null` if no other region has such an instance, or if the registry does not say so within a second. */

@@ -2,6 +2,7 @@ import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { maxLimit } from '../../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import type { InstanceFilter } from '../../../model/service.ts';
+import { inAllEnvironments } from '../../options/command-client.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
@@ -48,7 +49,7 @@ export function addListCommand(program: CommandWithHelp, io: CommandIo): void {
 async function list(names: readonly string[], flags: ListFlags, io: CommandIo): Promise<void> {
   const limit = flags.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(flags.limit, '--limit', 1);
   const offset = parseWholeNumber(flags.offset, '--offset', 0);
-  const filter = filterFrom(flags, names);
+  const filter = inAllEnvironments(filterFrom(flags, names));
   const client = await clientFor(flags);
   const { records, total, copyAge } = await read(client.calls, filter, offset, limit);
   io.write(await renderRecords(records, flags.output, io.colour));

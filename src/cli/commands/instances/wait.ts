@@ -59,7 +59,8 @@ async function wait(
   const ending = AbortSignal.timeout(waitMs);
   const response = AbortSignal.timeout(Math.max(leastResponseMs, waitMs));
   const count = parseWholeNumber(flags.count, '--count', 1);
-  const filter = { ...filterFrom(flags), services: names };
+  // An instance in a further environment must not end the wait of a program that cannot reach it.
+  const filter = { ...filterFrom(flags), services: names, include_environment: flags.includeEnvironment };
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // `keepMs: 0` drops cached instances at once if the registry has lost its data, so that they do not count as up.

@@ -3,6 +3,7 @@ import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
 import { isForcedDrain } from '../../../model/drains/forced.ts';
 import { minUpOf } from '../../../model/drains/guard.ts';
 import type { AnyWatchEvent, WatchedRecord } from '../../../model/records.ts';
+import { inAllEnvironments } from '../../options/command-client.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
@@ -63,7 +64,7 @@ An instance that no longer matches the filters is shown once more, with "matches
 async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo): Promise<void> {
   const from = flags.from === undefined ? undefined : parseWholeNumber(flags.from, '--from', 0);
   const query = {
-    ...changeFilterFrom(flags, names),
+    ...inAllEnvironments(changeFilterFrom(flags, names)),
     from,
     initial: flags.initial,
     cluster_events: flags.clusterEvents,

@@ -40,7 +40,7 @@ export function addLockCommand(program: CommandWithHelp, io: CommandIo, trailing
     )
     .option('--wait <TIME>', 'give up if the lock is still taken after this time (default: no limit)')
     .option('--no-wait', 'give up at once if the lock is taken')
-    .option('--environment <NAME>', 'use the lock of this environment: development, staging or production', once)
+    .option('--environment <NAME>', 'use the lock of this environment, such as production or staging-qa', once)
     .option('--owner <TEXT>', 'who holds the lock, for "chora-manifest locks" (default: program, host and process id)');
   if (trailing.length === 0) command.showHelpAfterError(`hint: ${separatorHint}`);
   addAddressOptions(command)

@@ -94,9 +94,9 @@ describe('list', () => {
     expect(code).toBe(0);
     expect(out.trimEnd().split('\n')).toEqual(Array.from({ length: 2_345 }, (_, i) => `a/a-${i}`));
     expect(member.requests.map(({ url }) => url.search)).toEqual([
-      '?tag=core&limit=1000',
-      '?tag=core&limit=1000&cursor=1000',
-      '?tag=core&limit=1000&cursor=2000',
+      '?tag=core&include_environment=*&limit=1000',
+      '?tag=core&include_environment=*&limit=1000&cursor=1000',
+      '?tag=core&include_environment=*&limit=1000&cursor=2000',
     ]);
   });
 
@@ -119,7 +119,10 @@ describe('list', () => {
     const member = await registry(pages(5_000));
     const { out } = await run(['list', '--limit', '1200', '--offset', '7', '-o', 'name', '--url', member.url]);
     expect(out.trimEnd().split('\n')).toEqual(Array.from({ length: 1_200 }, (_, i) => `a/a-${7 + i}`));
-    expect(member.requests.map(({ url }) => url.search)).toEqual(['?limit=1000&offset=7', '?limit=200&cursor=1007']);
+    expect(member.requests.map(({ url }) => url.search)).toEqual([
+      '?include_environment=*&limit=1000&offset=7',
+      '?include_environment=*&limit=200&cursor=1007',
+    ]);
   });
 
   it('prints how to continue past its limit at a terminal, but not for a script', async () => {

@@ -114,7 +114,9 @@ describe('watch', () => {
     const args = ['billing', 'x', '--service', 'y', '--tag', 'a', '--metadata', 'zone=b', '--from', '6'];
     await watchLines([...args, '--url', asked.url], 1);
     expect(asked.requests[0]?.url.pathname).toBe('/v1/watch');
-    expect(asked.requests[0]?.url.search).toBe('?tag=a&service=y&service=billing&service=x&from=6&metadata.zone=b');
+    expect(asked.requests[0]?.url.search).toBe(
+      '?tag=a&service=y&service=billing&service=x&include_environment=*&from=6&metadata.zone=b',
+    );
   });
 
   it('marks an instance that no longer matches', async () => {

@@ -1,0 +1,88 @@
+/** `deregister --environment NAME --all` removes what is left of a further environment, such as its permanent instances. */
+
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { needsHeartbeats } from '../../../model/checks/checks.ts';
+import { environmentProblem, isFurther, parseEnvironment } from '../../../model/environment-names.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
+import type { Environment, InstanceRecord } from '../../../model/records.ts';
+import { type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
+import { printable, renderData } from '../../terminal/output.ts';
+
+export interface DeregisterFlags extends ConnectionFlags {
+  readonly reason?: string;
+  readonly environment?: string;
+  readonly all?: boolean;
+}
+
+/** These errors concern one instance only, so the command continues with the next. */
+const rejections: ReadonlySet<string> = new Set(['forbidden', 'source_conflict', 'lease_mismatch']);
+
+/** These errors mean that the listed instance has ended by itself since the command read it. */
+const endings: ReadonlySet<string> = new Set(['service_not_found', 'service_gone']);
+
+export async function deregisterAll(flags: DeregisterFlags, io: CommandIo): Promise<void> {
+  const environment = furtherEnvironmentIn(flags);
+  const client = await clientFor(flags);
+  const listed = await client.list({ environment });
+  const removed: InstanceRecord[] = [];
+  const errors: CommandError[] = [];
+  try {
+    for (const record of listed) {
+      const key = `${record.name}/${record.id}`;
+      const rejection = await rejectionOf(client, record, flags.reason);
+      if (rejection) {
+        errors.push(commandErrorOf(rejection, flags.url, false));
+        io.writeError(`error: ${key}: ${printable(rejection.message)}\n`);
+        continue;
+      }
+      removed.push(record);
+      if (flags.output === 'table') io.write(`deregistered ${key}\n`);
+      const advice = ownerAdviceOf(record);
+      if (advice !== null) io.writeError(`warning: ${key}: ${printable(advice)}\n`);
+    }
+  } finally {
+    // A script must learn what was removed, even if the registry fails halfway.
+    const results = removed.map(({ name, id }) => ({ name, id, deregistered: true }));
+    io.write((await renderData(results, flags.output)) ?? '');
+  }
+  if (listed.length === 0) hint(io, `No instance is registered in ${environment}.\n`);
+  if (removed.some(needsHeartbeats))
+    hint(io, 'A service that still sends heartbeats registers again. Stop it first.\n');
+  const [first] = errors;
+  if (first)
+    throw new CommandError(
+      `the registry kept ${errors.length} of ${listed.length} instances`,
+      first.exitCode,
+      first.hint,
+    );
+}
+
+function furtherEnvironmentIn({ environment: given }: DeregisterFlags): Environment {
+  if (given === undefined) throw usageError('--all needs --environment, such as --environment pr-12-on-staging');
+  const environment = parseEnvironment(given);
+  if (environment === undefined) throw usageError(`--environment ${printable(environmentProblem(given))}`);
+  if (isFurther(environment)) return environment;
+  throw usageError(
+    `--all removes only a further environment such as staging-qa or pr-12-on-staging, and never ${environment}`,
+    `deregister each instance of ${environment} by its name and id`,
+  );
+}
+
+/** Removes an instance, and returns `null` if it is gone. The lease keeps a successor with the same id from being removed. */
+async function rejectionOf(
+  client: ManifestClient,
+  { name, id, lease_id }: InstanceRecord,
+  reason: string | undefined,
+): Promise<RegistryError | null> {
+  try {
+    await client.deregister({ name, id, lease_id, reason });
+    return null;
+  } catch (error) {
+    if (error instanceof RegistryError && endings.has(error.code)) return null;
+    if (error instanceof RegistryError && rejections.has(error.code)) return error;
+    throw error;
+  }
+}
