@@ -4,6 +4,7 @@ import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemFacilities } from '../../client/calls/facilities.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
+import { allEnvironments } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
 import { registryUrl } from '../registry-url.ts';
@@ -401,7 +402,7 @@ export class Feed {
     const leastRevision = this.#revision;
     try {
       const timeoutMs = isSlow ? slowResponseTimeoutMs : responseTimeoutMs;
-      const result = await read.call(owner, ...args, { consistency, timeoutMs, signal });
+      const result = await read.call(owner, ...inAllEnvironments(method, args), { consistency, timeoutMs, signal });
       if (!('value' in result)) {
         return { update: { type: 'loaded', key, loaded: { value: result, revision: null } }, revision: Infinity };
       }
@@ -421,6 +422,12 @@ export class Feed {
       return { update, revision: leastRevision };
     }
   }
+}
+
+/** The pages show the further environments too, which a lookup omits unless it asks for them. */
+function inAllEnvironments(method: View['method'], args: View['args']): readonly unknown[] {
+  if (method !== 'list' && method !== 'getInstances') return args;
+  return [...args.slice(0, -1), { ...Object(args.at(-1)), include_environment: allEnvironments }];
 }
 
 function changesWithoutRevision({ method, args }: View): boolean {

@@ -1,3 +1,4 @@
+import { isFurther } from '../../../model/environment-names.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
@@ -11,16 +12,25 @@ export interface ConsulEntry {
   readonly Checks: readonly { readonly Type: string; readonly Notes: string }[];
 }
 
-/** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many. */
-const maxNames = 5;
+/** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many lists. */
+const maxLists = 5;
 
 /** `toRegistration` in `consul/mapping.ts` ends each id with this hash. */
 const hashAtEnd = /-[0-9a-f]{12}$/;
 
-async function readEntries(names: ReadonlySet<string>): Promise<readonly ConsulEntry[]> {
-  const read = (each: string) =>
-    askMember<ConsulEntry[]>({ method: 'GET', path: `/v1/health/service/${encodeURIComponent(each)}` });
-  return (await Promise.all([...names].slice(0, maxNames).map(read))).flat();
+/** Consul's API shows the instances of a further environment only to a lookup with its name as a tag. */
+async function readEntries(instances: readonly InstanceRecord[]): Promise<readonly ConsulEntry[]> {
+  const lists = new Map<string, { readonly name: string; readonly tag: string | undefined }>();
+  for (const { name, consul_name = name, metadata } of instances) {
+    const tag = isFurther(metadata.environment) ? metadata.environment : undefined;
+    lists.set(`${consul_name} ${tag}`, { name: consul_name, tag });
+  }
+  const untaggedFirst = [...lists.values()].sort((a, b) => Number(Boolean(a.tag)) - Number(Boolean(b.tag)));
+  const reads = untaggedFirst.slice(0, maxLists).map(({ name, tag }) => {
+    const path = `/v1/health/service/${encodeURIComponent(name)}`;
+    return askMember<ConsulEntry[]>({ method: 'GET', path, ...(tag && { query: new URLSearchParams({ tag }) }) });
+  });
+  return (await Promise.all(reads)).flat();
 }
 
 /** Returns the instances of a service that were registered through Consul's API or synced from Consul, as that API shows them. */
@@ -33,7 +43,7 @@ export function useConsulEntries(name: string, instances: readonly InstanceRecor
   const revision = fromConsul.reduce((latest, each) => Math.max(latest, each.revision), 0);
   const key = fromConsul.length > 0 ? `${name} ${fromConsul.length} ${revision}` : null;
   const names = new Set(fromConsul.map(({ consul_name = name }) => consul_name));
-  const entries = useResponse(key, () => readEntries(names)) ?? [];
+  const entries = useResponse(key, () => readEntries(fromConsul)) ?? [];
   // Consul's API also lists native instances, which it shows under their native ids.
   const nativeIds = new Set(entries.length > 0 ? instances?.map(({ id }) => id) : []);
   return entries.filter(({ Service }) => names.has(Service.Service.toLowerCase()) && !nativeIds.has(Service.ID));

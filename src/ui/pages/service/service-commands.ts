@@ -1,3 +1,4 @@
+import { isFurther } from '../../../model/environment-names.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../../model/records.ts';
 import { imports, typeScriptImport } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
@@ -13,7 +14,8 @@ export function commandsFor(
   );
   // The MCP configuration contains one fixed address, so prefer an instance in production to one in staging.
   const server =
-    servers.find(({ metadata }) => (metadata.environment ?? assumedEnvironment) === 'production') ?? servers[0];
+    servers.find(({ metadata }) => (metadata.environment ?? assumedEnvironment) === 'production') ??
+    servers.find(({ metadata }) => !isFurther(metadata.environment));
   const mcp = server?.interfaces.MCP;
   const called = calledInterface(instances);
   return {

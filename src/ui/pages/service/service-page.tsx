@@ -4,6 +4,7 @@ import type { Explanation } from '../../../model/causes/explanation.ts';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
 import { minUpProblem } from '../../../model/drains/minimum-texts.ts';
+import { isFurther } from '../../../model/environment-names.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
@@ -164,12 +165,7 @@ function Service({ name, query }: ServiceProps) {
             <DrainList verdict={summary.verdict} />
           )}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
-            {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
-              <p class="soft">
-                These programs use instances of all environments. To use one, filter the list of instances by
-                environment.
-              </p>
-            )}
+            <EnvironmentNote instances={instances} />
             <DnsName name={name} instances={instances} consul={consul} />
             {instances.some(({ interfaces }) => xdsObstacleOf(interfaces) !== 'no_interface') && (
               <XdsAddress name={name} instances={instances} consul={consul} />
@@ -219,6 +215,26 @@ function Copies({ name }: { readonly name: string }) {
 function InvalidMinimum({ instances }: { readonly instances: readonly InstanceRecord[] }) {
   const found = instances.find(({ metadata }) => minUpProblem(metadata));
   return found ? <p class="warn">{`${instanceLabel(found)}: ${minUpProblem(found.metadata)}`}</p> : null;
+}
+
+/** Says which environments the example programs reach, if they do not simply reach the only one. */
+function EnvironmentNote({ instances }: { readonly instances: readonly InstanceRecord[] }) {
+  const environments = [...new Set(instances.flatMap(({ metadata }) => metadata.environment ?? []))];
+  const further = environments.find(isFurther);
+  if (further) {
+    return (
+      <p class="soft">
+        These programs and names do not reach a further environment such as {further}. To use one, set
+        MANIFEST_ENVIRONMENT for a client, or name the environment in the lookup.
+      </p>
+    );
+  }
+  if (environments.length < 2) return null;
+  return (
+    <p class="soft">
+      These programs use instances of all environments. To use one, filter the list of instances by environment.
+    </p>
+  );
 }
 
 /** Summarises the description, owners, interfaces, tags, regions and environments of all instances. */

@@ -4,6 +4,7 @@ import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { QueryableStatus } from '../../../model/records.ts';
 import type { CatalogQuery, ServiceSummary } from '../../../model/service.ts';
+import { verdictsOf } from '../../../model/verdict.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
@@ -13,7 +14,7 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { useSources } from '../../parts/sources.ts';
-import { Dropdown, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
+import { Dropdown, environmentOptions, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, type PageRoute, replaceRoute, unknownParameters } from '../../route.ts';
 import { servingSentence } from '../overview/overview-words.ts';
@@ -262,6 +263,13 @@ function Filters({ query, all }: FiltersProps) {
         .slice(0, maxVersions),
     };
   }, [all]);
+  const environments = useMemo(
+    () =>
+      environmentOptions(
+        all.flatMap(({ verdict }) => (verdict ? verdictsOf(verdict) : []).map(({ environment }) => environment)),
+      ),
+    [all],
+  );
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('services', null, { ...query, [filter]: value }));
   };

@@ -1,6 +1,6 @@
-import type { HistoryQuery } from '../../../model/history.ts';
+import type { HistoryQuery, PastChange } from '../../../model/history.ts';
 import type { ChangeType, QueryableStatus } from '../../../model/records.ts';
-import { Dropdown, environments, NameFilter, TimeFilter } from '../../parts/tools.tsx';
+import { Dropdown, environmentOptions, NameFilter, TimeFilter } from '../../parts/tools.tsx';
 import { linkTo, type PageRoute, replaceRoute } from '../../route.ts';
 
 type Query = PageRoute['query'];
@@ -54,13 +54,15 @@ const statuses = [
   ['unknown', 'Unknown'],
 ] as const;
 
-interface FiltersProps {
+export interface FiltersProps {
   readonly query: Query;
   /** The selected revision, which stays selected when a filter changes. */
   readonly revision: number | null;
+  /** The filter Environment also offers the further environments of these changes. */
+  readonly changes: readonly PastChange[];
 }
 
-export function Filters({ query, revision }: FiltersProps) {
+export function Filters({ query, revision, changes }: FiltersProps) {
   const used = filtersOf(query);
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('timeline', revision, { ...used, [filter]: value }));
@@ -78,7 +80,11 @@ export function Filters({ query, revision }: FiltersProps) {
       <NameFilter value={query.name} onChange={changeName} />
       {select('type', 'Change', types)}
       {select('status', 'Status', statuses)}
-      {select('environment', 'Environment', environments)}
+      {select(
+        'environment',
+        'Environment',
+        environmentOptions(changes.map(({ record }) => record.metadata.environment)),
+      )}
       <TimeFilter title="From" value={query.since} onChange={(time) => change('since', time)} />
       <TimeFilter title="Until" value={query.until} onChange={(time) => change('until', time)} />
       {Object.keys(used).length > 0 && (

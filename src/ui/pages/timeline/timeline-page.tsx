@@ -12,7 +12,7 @@ import { linkTo, type PageRoute, unknownParameters } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
 import { ChangeDetails } from './change-details.tsx';
 import { Chart } from './chart.tsx';
-import { Filters, filtersOf, historyFilter } from './filters.tsx';
+import { Filters, type FiltersProps, filtersOf, historyFilter } from './filters.tsx';
 
 type Query = PageRoute['query'];
 
@@ -202,7 +202,7 @@ function Changes({ headline, view, error, at, query, revision, children }: Chang
       ) : (
         <Loading />
       )}
-      <FilterLine query={query} revision={revision} />
+      <FilterLine query={query} revision={revision} changes={view.value?.changes ?? []} />
       <p class="spoken" role="status">
         {found.current.text}
       </p>
@@ -267,7 +267,7 @@ function Older({ page, isHeld = false, query }: OlderProps) {
   );
 }
 
-function FilterLine({ query, revision }: { readonly query: Query; readonly revision: number | null }) {
+function FilterLine({ query, revision, changes }: FiltersProps) {
   const parameters = new URLSearchParams(filtersOf(query));
   const before = revision === null ? query.before : String(revision + 1 + newerRevisions);
   if (revision === null) parameters.set('grouped', 'true');
@@ -278,7 +278,7 @@ function FilterLine({ query, revision }: { readonly query: Query; readonly revis
       request={`/v1/history?${parameters}`}
       ignored={unknownParameters(query, [...Object.keys(filtersOf(query)), 'before'])}
     >
-      <Filters query={query} revision={revision} />
+      <Filters query={query} revision={revision} changes={changes} />
     </Tools>
   );
 }
