@@ -5,6 +5,7 @@
 
 import { longStep, slice } from '../../base/slices.ts';
 import { scopeOfService } from '../../consul/members-alias.ts';
+import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { hasNoAddress } from '../../model/consul/meta.ts';
 import { isFurther } from '../../model/environment-names.ts';
@@ -53,13 +54,8 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   // A name such as `test.api` is more likely that of a service than `staging.api` is, so that service comes first.
   const likely = parseQuery(text, isLongLabel);
   const first = likely.name === text ? literal : likely;
-  let found = await read(first);
-  for (const other of query.name === literal.name ? [] : [query, literal]) {
-    if (found.body.length > 0 || other.name === first.name) continue;
-    const result = await read(other);
-    if (result.body.length > 0) found = result;
-  }
-  const { name, body, regions } = found;
+  const others = query.name === literal.name ? [] : [query, literal].filter(({ name }) => name !== first.name);
+  const { name, body, regions } = await firstFound([first, ...others], read);
   const Datacenter = named ?? regions[0] ?? options.datacenter;
   // `Failovers` counts the nearer regions that the query has skipped.
   const Failovers = named ? 0 : Math.max(0, datacentersOf(options).indexOf(Datacenter));
@@ -68,6 +64,30 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   const nodes = [...body.slice(start), ...body.slice(0, start)].slice(0, limit);
   const rest = JSON.stringify({ Service: name, DNS: { TTL: '' }, Datacenter, Failovers });
   return Buffer.from(`{"Nodes":[${nodes.join(',')}],${rest.slice(1)}`);
+}
+
+/**
+ * Returns the first result that has an instance, or else the first empty one.
+ * @throws RegistryError `forbidden` if the caller's token may read none of the names
+ */
+async function firstFound<Result extends Built<readonly string[]>>(
+  queries: readonly Query[],
+  read: (query: Query) => Promise<Result>,
+): Promise<Result> {
+  let empty: Result | undefined;
+  let refusal: unknown;
+  for (const query of queries) {
+    try {
+      const result = await read(query);
+      if (result.body.length > 0) return result;
+      empty ??= result;
+    } catch (error) {
+      if (!isBeyondReadLimit(error)) throw error;
+      refusal ??= error;
+    }
+  }
+  if (!empty) throw refusal;
+  return empty;
 }
 
 /** The value 0 means no limit, as in Consul. @throws RegistryError `invalid_parameter` */

@@ -35,7 +35,9 @@ const environmentError = { error: ({ input }: { readonly input?: unknown }) => e
 export const longEnvironmentName = z
   .string(environmentError)
   .refine(isEnvironment, environmentError)
-  .meta({ pattern: `^(${standardEnvironments.join('|')}|${furtherForms})$` }) as z.ZodType as z.ZodType<Environment>;
+  .meta({
+    anyOf: [{ enum: [...standardEnvironments] }, { pattern: `^(${furtherForms})$` }],
+  }) as z.ZodType as z.ZodType<Environment>;
 
 /** Accepts each spelling of an environment, and returns its long name. */
 export const environmentName = z.preprocess(longName, longEnvironmentName);

@@ -68,6 +68,12 @@ test.each(['services?name=web', 'services?name=none', 'services/web/instances', 
   },
 );
 
+test('a prepared query is refused only if the token may read none of the services that its name can mean', async () => {
+  expect(await get('query/test.web/execute')).toMatchObject({ status: 200, body: { Service: 'web' } });
+  expect(await get('query/production.web/execute')).toMatchObject({ status: 200, body: { Nodes: [] } });
+  expect(await get('query/staging.vault/execute')).toMatchObject({ status: 403 });
+});
+
 test('a move between a visible and a hidden environment shows only its visible side', async () => {
   const from = apis.registry.position().revision;
   await register('mover', 'a', 11, 'production');
