@@ -32,7 +32,8 @@ export function xdsMethods(pipeline: Pipeline): Methods {
     serve: (exchange: Exchange) =>
       serveXds(createTransport(exchange), shared).catch((error: unknown) => {
         // A stock client would repeat its request on the same connection for ever, although other members have room.
-        if (isRefusal(error)) exchange.stream.client.sendAway();
+        // A call that its client has cancelled ends with such an error too.
+        if (isRefusal(error) && !exchange.stream.isEnded) exchange.stream.client.sendAway();
         throw error;
       }),
   };

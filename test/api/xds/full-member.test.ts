@@ -36,3 +36,18 @@ test.for([grpcJs, grpcio])('$title moves from a full member to the next one of i
   onTestFinished(caller.close);
   await expect.poll(() => caller.call('billing', 1), { timeout: 45_000, interval: 200 }).toEqual(['a']);
 });
+
+test('a client that cancels its stream does not end the connection that it shares with one other client', async () => {
+  const running = await startMember();
+  const xds = await serveXds(running.member);
+  onTestFinished(async () => {
+    await xds.close();
+    await running.stop();
+  });
+  const [leaving, staying] = [xds.open().ask('cluster', ['billing']), xds.open().ask('cluster', ['billing'])];
+  await Promise.all([leaving.next(), staying.next()]);
+  leaving.stream.destroy(new Error('The client ends.'));
+  await expect.poll(() => running.member.watchers).toBe(1);
+  await staying.ask('assignment', ['billing']).next();
+  expect(xds.session.closed).toBe(false);
+});
