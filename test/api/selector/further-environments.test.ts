@@ -3,6 +3,8 @@
 import { beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { metaProblems } from '../../../src/consul/mapping.ts';
+import type { Environment } from '../../../src/model/records.ts';
+import { TestRegions } from '../../../src/testing/test-regions.ts';
 import { call } from '../../harness/rest.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';
 import { startMember } from '../dns/dns-member.ts';
@@ -20,7 +22,7 @@ const instanceAt = (number: number, name = 'web') => ({
   id: `at-${number}`,
   version: '1.0.0',
   interfaces: interfacesAt(number),
-  metadata: { environment: environments[number] },
+  metadata: { environment: environments[number] as Environment },
   permanent: true,
 });
 
@@ -88,6 +90,17 @@ test.each([
     expect(numbersIn(records)).toEqual(numbers);
   }
   await client.close();
+});
+
+test('the copies of another region pass the same test', async () => {
+  await new TestRegions(apis.secured.member.sources).set(
+    'us',
+    [instanceAt(1, 'far'), instanceAt(3, 'far')].map(({ permanent: _, ...copy }) => copy),
+  );
+  for (const path of ['services?name=far&datacenter=us', 'services/far?datacenter=nearest', 'health/service/far?dc=us'])
+    expect(await read(path), path).toEqual([1]);
+  expect(await read('services?name=far&datacenter=us&include_environment=staging-uat')).toEqual([1, 3]);
+  expect(await read('services?source=us')).toEqual([1, 3]);
 });
 
 test('the history shows all environments', async () => {

@@ -9,6 +9,7 @@ import type { Instance } from '../../../model/machine.ts';
 import { HealthyFirst } from '../../../model/maintenance.ts';
 import { isPreferredToAllCopies, nearestInstances } from '../../../model/regions/nearest.ts';
 import type { InstanceFilter, InstanceKey } from '../../../model/service.ts';
+import { hidesAny, type VisibleFilter } from '../../../model/visibility.ts';
 import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
 import type { Page, Selection } from '../../../registry/catalog/page.ts';
 import { RowFilter } from '../../../registry/catalog/row-filter.ts';
@@ -16,7 +17,7 @@ import { RowFilter } from '../../../registry/catalog/row-filter.ts';
 /** The catalog of one region, with the filter for its instances. */
 export interface RegionSearch {
   readonly catalog: ReadonlyCatalog;
-  readonly filter: InstanceFilter;
+  readonly filter: VisibleFilter;
 }
 
 /** Finds the matching instances of one service in all regions, or in the nearest one, in the order of a lookup. */
@@ -106,8 +107,9 @@ function* together<T>(works: readonly Sliced<T>[]): Sliced<T[]> {
  * Omits the region if it is the only condition on instances. The catalog then takes whole services without testing their
  * instances, and knows the total without a scan. Any other search needs the region, because `matches` hides copies.
  */
-function filterOf({ filter }: RegionSearch): InstanceFilter {
-  const { datacenter: _, name, services, ...conditions } = filter;
+function filterOf({ catalog, filter }: RegionSearch): InstanceFilter {
+  const { datacenter: _, name, services, visibility, ...conditions } = filter;
+  if (visibility && hidesAny(visibility, catalog.hasFurtherEnvironments)) return filter;
   return Object.values(conditions).every((each) => each === undefined) ? { name, services } : filter;
 }
 
