@@ -31,13 +31,14 @@ export const maxDescriptionCharacters = 500;
 
 const environmentError = { error: ({ input }: { readonly input?: unknown }) => environmentProblem(input) };
 
+/** Describes the names in JSON Schema. The standard ones stay an enumeration, from which tools offer a choice. */
+const standardOr = (pattern: string) => ({ anyOf: [{ enum: [...standardEnvironments] }, { pattern }] });
+
 /** Accepts only the long name of an environment, as responses have it. */
 export const longEnvironmentName = z
   .string(environmentError)
   .refine(isEnvironment, environmentError)
-  .meta({
-    anyOf: [{ enum: [...standardEnvironments] }, { pattern: `^(${furtherForms})$` }],
-  }) as z.ZodType as z.ZodType<Environment>;
+  .meta(standardOr(`^(${furtherForms})$`)) as z.ZodType as z.ZodType<Environment>;
 
 /** Accepts each spelling of an environment, and returns its long name. */
 export const environmentName = z.preprocess(longName, longEnvironmentName);
@@ -45,7 +46,7 @@ export const environmentName = z.preprocess(longName, longEnvironmentName);
 /** Works like `environmentName`, and also accepts one `*` in the name of a further environment. */
 export const environmentPattern = z.preprocess(
   longName,
-  z.string(environmentError).refine(isEnvironmentPattern, environmentError),
+  z.string(environmentError).refine(isEnvironmentPattern, environmentError).meta(standardOr('^[a-z0-9*-]{1,63}$')),
 );
 
 export const serviceName = z
