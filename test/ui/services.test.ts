@@ -34,6 +34,19 @@ async function expectNames(page: Ui, ...names: readonly string[]): Promise<void>
 }
 
 describeInBrowser('the services page', () => {
+  it('offers the further environments as a filter, and shows their instances', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 2, { metadata: { environment: 'staging' } }),
+      ...instancesOf('billing', 3, { metadata: { environment: 'pr-12-on-staging' } }).slice(2),
+      ...instancesOf('mail', 1, { metadata: { environment: 'staging-qa' } }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services' });
+    await page.getByLabel('Environment').selectOption('staging-qa');
+    await expectNames(page, 'mail');
+    await using service = await openUi(registry.url, { path: '/services/billing' });
+    await service.getByRole('cell', { name: 'pr-12-on-staging' }).waitFor();
+  });
+
   it('shows what the API returns, in light and dark, on desktop and phone', async () => {
     await using registry = await startWith(fleet);
     await registry.register({
