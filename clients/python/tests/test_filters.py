@@ -16,7 +16,7 @@ class FilterQuery(unittest.TestCase):
         filters: Dict[str, Any] = dict(
             service=["s", "t"], name="s", status="up", tag=["a", "b"], dependency="d", environment="production",
             interface="REST", version="^1.2", instance_id="s-1", metadata={"zone": 3, "new": True, "none": None, "half": 0.5},
-            region="eu", owner="me", leader=True, source="prod-a", datacenter="us",
+            region="eu", owner="me", leader=True, source="prod-a", datacenter="us", include_environment="Staging-QA",
         )  # fmt: skip
         self.assertEqual(set(filters), set(Filters.__annotations__))
         self.assertEqual(
@@ -24,8 +24,8 @@ class FilterQuery(unittest.TestCase):
             (
                 ("status", "up"), ("tag", "a"), ("tag", "b"), ("dependency", "d"), ("environment", "production"),
                 ("interface", "REST"), ("version", "^1.2"), ("instance_id", "s-1"), ("source", "prod-a"),
-                ("datacenter", "us"), ("name", "s"), ("service", "s"),
-                ("service", "t"), ("leader", "true"), ("metadata.half", "0.5"), ("metadata.new", "true"),
+                ("datacenter", "us"), ("name", "s"), ("service", "s"), ("service", "t"), ("include_environment", "staging-qa"),
+                ("leader", "true"), ("metadata.half", "0.5"), ("metadata.new", "true"),
                 ("metadata.none", "null"), ("metadata.owner", "me"), ("metadata.region", "eu"), ("metadata.zone", "3"),
             ),
         )  # fmt: skip

@@ -86,7 +86,9 @@ def own_query(filters: Query, environment: Optional[str], used: Iterable[Service
     return (*widened(kept, None), *regions, ("include_environment" if base_of(environment) else "environment", environment))
 
 
-def without_fallback(used: Iterable[ServiceRecord], own: Iterable[ServiceRecord], environment: str) -> Tuple[ServiceRecord, ...]:
+def without_fallback(
+    used: Iterable[ServiceRecord], own: Iterable[ServiceRecord], environment: str
+) -> Tuple[ServiceRecord, ...]:
     """Removes the instances of the services that have an instance in ``own`` at an earlier step."""
     places = {(record["name"], _environment_of(record)) for record in own}
     steps = _steps_of(environment)
