@@ -8,6 +8,7 @@ import { v8Flags } from './test/harness/v8-flags.ts';
 import { patienceMs } from './test/harness/wait-for.ts';
 import { isLongRun } from './test/long-run.ts';
 import { noInstallation } from './test/process/no-installation.ts';
+import { renamedEnvironments } from './test/renamed-environments.ts';
 import {
   background,
   core,
@@ -62,7 +63,7 @@ const backgroundOptions = {
 };
 
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
-  plugins: [fastImports],
+  plugins: [fastImports, renamedEnvironments],
   test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
 });
 

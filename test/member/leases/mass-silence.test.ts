@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { nodeInstanceKey, toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { Registration } from '../../../src/model/records.ts';
-import { massSilenceLevel } from '../../../src/registry/levels.ts';
+import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
 import { lockStep } from '../../registry/locks/lock-driver.ts';
@@ -197,4 +197,15 @@ describe.each([false, true])('under a leader that is elected just after a lock e
     hosts.hear([], 90);
     expect(hosts.states('db')).toEqual(states);
   });
+});
+
+test('the end of a large preview is no mass silence, but a preview shares one with other hosts', () => {
+  const silencesWhile = (heard: readonly number[]) => {
+    const hosts = new Hosts(300, 1, furtherEnvironmentsLevel);
+    for (const host of upTo(6)) hosts.add(host + 1, registration('web', `i${host}`, { environment: 'pr-1-on-staging' }));
+    hosts.hear(heard, 35);
+    return [hosts.silences.length, hosts.states('web')];
+  };
+  expect(silencesWhile([0])).toEqual([0, { unhealthy: 6 }]);
+  expect(silencesWhile([])).toEqual([1, { 'presumed up': 6 }]);
 });

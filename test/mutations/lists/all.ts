@@ -5,6 +5,7 @@ import { apiMutations } from './apis.ts';
 import { checkMutations } from './checks.ts';
 import { clientPartitionMutations } from './client-partitions.ts';
 import { fleetMutations } from './fleet.ts';
+import { furtherEnvironmentMutations } from './further-environments.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
@@ -45,6 +46,7 @@ const layers = [
   verdictMutations,
   acceptedRequestMutations,
   fleetMutations,
+  furtherEnvironmentMutations,
   clientPartitionMutations,
   apiMutations,
   storageMutations,

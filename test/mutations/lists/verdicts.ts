@@ -22,7 +22,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'The overview misses a service that has only warnings in one environment and passes in another',
     file: 'src/views/verdict/tally.ts',
-    search: ' || (largest > 0 && largest < size)',
+    search: ' || (first && service.sizeIn(first) < size)',
     replacement: '',
     caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
   },

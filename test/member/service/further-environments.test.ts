@@ -1,0 +1,68 @@
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { Environment } from '../../../src/model/records.ts';
+import { markOf, servedAs, servedAsKey } from '../../../src/model/served-as.ts';
+import { startMember } from '../../api/dns/dns-member.ts';
+
+const preview = 'pr-12-on-staging';
+let running: Awaited<ReturnType<typeof startMember>>;
+
+beforeAll(async () => {
+  running = await startMember();
+});
+
+afterAll(() => running.stop());
+
+const register = (name: string, id: string, environment: Environment) =>
+  running.register(name, id, '127.0.0.1:80', { metadata: { environment } });
+
+test("a preview with the id of staging's instance is told to use another id", async () => {
+  await register('billing', 'a', 'staging');
+  await expect(register('billing', 'a', preview)).rejects.toMatchObject({
+    code: 'validation_error',
+    field: 'id',
+    message: expect.stringMatching(/is listed in staging.*another id/),
+  });
+});
+
+test('simultaneous registrations cannot pass the limit of further environments', async () => {
+  const all = Array.from({ length: 103 }, (_, at) => register('many', `i${at}`, `pr-${at}-on-staging`));
+  const refused = (await Promise.allSettled(all)).flatMap((each) => ('reason' in each ? each.reason.code : []));
+  expect(refused).toEqual(Array(3).fill('rate_limit_exceeded'));
+});
+
+test('expect works in a separate environment, and is refused in a preview', async () => {
+  const { registry } = running.member;
+  for (const environment of ['staging-qa', preview] as const) await register('mail', environment, environment);
+  const stated = { name: 'mail', environment: 'staging-qa', count: 2 };
+  expect(await registry.expect(stated, { environments: ['staging-*'] })).toEqual({ ...stated, serving: 1 });
+  await expect(registry.expect(stated, { environments: ['staging'] })).rejects.toMatchObject({ code: 'forbidden' });
+  await expect(registry.expect({ ...stated, environment: preview })).rejects.toThrow('is a preview');
+});
+
+test.each([
+  ['staging', 'staging', true],
+  ['staging-qa', 'staging-qa', true],
+  [preview, preview, true],
+  [preview, 'staging', false],
+  [undefined, preview, false],
+] as const)('the failed calls of a caller in %s to an instance in %s count: %s', async (environment, called, counts) => {
+  const { registry } = running.member;
+  const name = `in-${called}`;
+  const { lease_id } = await register(name, 'a', called);
+  const caller = { name: 'shop', id: `${environment}-to-${called}`, environment };
+  await registry.reportCalls({ caller, instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }] });
+  expect(registry.callReports.from(caller)).toHaveLength(Number(counts));
+});
+
+test('a cluster below the feature level refuses a further environment', async () => {
+  const older = await startMember(undefined, undefined, {}, { featureLevel: 13 });
+  onTestFinished(() => older.stop());
+  const registerIn = (environment: string) => older.register('web', 'a', '127.0.0.1:80', { metadata: { environment } });
+  await expect(registerIn('staging-qa')).rejects.toThrow('works when all members run a release that has it');
+  expect(await registerIn('staging')).toMatchObject({ created: true });
+});
+
+test('the mark of serve can have the longest name of an environment', () => {
+  const mark = servedAs('billing', `${'1'.repeat(52)}-on-staging`);
+  expect(markOf({ [servedAsKey]: mark })).toBe(mark);
+});

@@ -1,0 +1,48 @@
+import type { Mutation } from '../mutation.ts';
+
+const ofState = 'test/registry/further-environments.test.ts';
+const ofVerdicts = 'test/views/verdict/previews.test.ts';
+
+/** Separate environments and previews in the state machine and in the reports. */
+export const furtherEnvironmentMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: "A preview replaces staging's instance with the same id",
+    file: 'src/registry/further-environments.ts',
+    search: '!isFurther(from) && !isFurther(to)',
+    replacement: 'true',
+    caughtBy: [{ test: ofState, named: 'a listed id' }],
+  },
+  {
+    problem: null,
+    title: 'A service keeps the counts of each preview that it ever had',
+    file: 'src/registry/catalog/listed-service.ts',
+    search: 'else if (sizeOf(counts) === 0) delete this.#environments[environment];',
+    replacement: '',
+    caughtBy: [{ test: ofState, named: '10,000 previews' }],
+  },
+  {
+    problem: null,
+    title: 'A handover in a further environment cannot be confirmed',
+    file: 'src/registry/locks/elections.ts',
+    search: ', ...this.#vacancies.keysOf(name).sort()',
+    replacement: '',
+    caughtBy: [{ test: ofState, named: 'a handover and a lock' }],
+  },
+  {
+    problem: null,
+    title: 'A broken preview needs attention',
+    file: 'src/views/verdict/index.ts',
+    search: '.needsAttention && !isPreview(key);',
+    replacement: '.needsAttention;',
+    caughtBy: [{ test: ofVerdicts, named: 'previews change no alarm' }],
+  },
+  {
+    problem: null,
+    title: 'The stored instances with prod in their Meta move to production one by one',
+    file: 'src/registry/command-executor.ts',
+    search: 'if (reaches(storedProductionLevel))',
+    replacement: 'if (false)',
+    caughtBy: [{ test: 'test/registry/stored-production.test.ts', named: 'move in one entry' }],
+  },
+];

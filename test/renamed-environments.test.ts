@@ -1,0 +1,25 @@
+/** A separate environment has all that a standard one has, so the tests of the standard ones must pass with its name too. */
+
+import { describe } from 'vitest';
+
+const files = {
+  development: ['client-cases/environment', 'views/reach-of-clients', 'views/why/leaders'],
+  // Most tests use staging as their second environment.
+  staging: [
+    'api/selector/leader-of-production',
+    'registry/locks/elections',
+    'registry/locks/claims',
+    'model/drains/guard',
+    'member/service/guarded-drains',
+    'views/environments',
+    'views/verdict/states',
+    'views/verdict/facts',
+    'views/why/leaders',
+  ],
+};
+
+for (const [name, paths] of Object.entries(files)) {
+  describe.each(paths)(`%s, with ${name} renamed to staging-qa`, async (path) => {
+    await import(/* @vite-ignore */ `${import.meta.dirname}/${path}.test.ts?rename=${name}`);
+  });
+}
