@@ -7,6 +7,7 @@ import { clientPartitionMutations } from './client-partitions.ts';
 import { fleetMutations } from './fleet.ts';
 import { furtherEnvironmentMutations } from './further-environments.ts';
 import { healingMutations } from './healing.ts';
+import { limitedTokenMutations } from './limited-tokens.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
 import { massRestartMutations } from './mass-restarts.ts';
@@ -15,6 +16,7 @@ import { membershipMutations } from './membership.ts';
 import { operationMutations } from './operation.ts';
 import { overloadMutations } from './overload.ts';
 import { presumptionMutations } from './presumptions.ts';
+import { previewMutations } from './previews.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { raftSearchMutations } from './raft-search.ts';
@@ -47,8 +49,10 @@ const layers = [
   acceptedRequestMutations,
   fleetMutations,
   furtherEnvironmentMutations,
+  previewMutations,
   clientPartitionMutations,
   apiMutations,
+  limitedTokenMutations,
   storageMutations,
   massRestartMutations,
   typescriptClientMutations,
