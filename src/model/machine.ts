@@ -6,12 +6,12 @@
 import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
 import type { Enrolment, EnrolmentRefusal, NodeOffer } from './access/node-invitations.ts';
-import type { EnvironmentRefusal } from './environment-refusals.ts';
 import type { NodeCrossing } from './access/node-limits.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
 import type { Shortfall } from './drains/guard.ts';
 import type { NodeMaintenanceUpdate } from './drains/node-drains.ts';
+import type { EnvironmentRefusal } from './environment-refusals.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';

@@ -1,12 +1,14 @@
 /** Finds the tags that look like an environment, and do not have the effect that people expect (docs/environments.md). */
 
 import { environmentOfWord, environmentSpelled, isFurther, parseEnvironment } from './environment-names.ts';
-import type { MetadataHeader } from './instance-header.ts';
 import type { Environment } from './records.ts';
 import { namesEnvironment } from './selector/selector.ts';
 
 /** The tags are in lower case. */
-export type Tagged = Pick<MetadataHeader, 'environment' | 'tags'>;
+export interface Tagged {
+  readonly environment?: Environment | undefined;
+  readonly tags?: readonly string[] | undefined;
+}
 
 /** Returns the environment whose name a tag is, in Manifest's own APIs or in Consul's. */
 export function environmentOfTag(tag: string): Environment | undefined {

@@ -252,7 +252,9 @@ export function verdictFor(dependent: Verdict | undefined, dependency: Verdict):
   const all = verdictsOf(dependency);
   const caller = own.includes('production') ? 'production' : own[0];
   const visible = all.filter(({ environment }) => !isFurther(environment));
-  const chosen: EnvironmentVerdict = caller ? verdictIn(dependency, caller) : (visible.find(serves) ?? visible[0] ?? notRunning);
+  const chosen: EnvironmentVerdict = caller
+    ? verdictIn(dependency, caller)
+    : (visible.find(serves) ?? visible[0] ?? notRunning);
   const others = all.filter(({ environment }) => environment !== chosen.environment);
   return others.length > 0 ? { ...chosen, others } : dependency;
 }

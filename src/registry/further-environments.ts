@@ -8,7 +8,10 @@ import type { Registration } from '../model/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
 /** Below `furtherEnvironmentsLevel`, no instance has a further environment, so nothing is refused. */
-export function refusalOfEnvironment({ registration }: RegisterCommand, catalog: ReadonlyCatalog): CommandRefusal | null {
+export function refusalOfEnvironment(
+  { registration }: RegisterCommand,
+  catalog: ReadonlyCatalog,
+): CommandRefusal | null {
   const details = refusalOfMove(registration, catalog) ?? refusalOfOneMore(registration, catalog);
   return details && { type: 'refused', code: 'environment_refused', details };
 }

@@ -3,8 +3,8 @@
  * All members apply the same log, so an assertion in production would stop all of them at once, and again at each start.
  */
 
-import { isPreview } from '../model/environment-names.ts';
 import { statusOfChecks } from '../model/checks/checks.ts';
+import { isPreview } from '../model/environment-names.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
 import { holdersOf } from '../model/maintenance.ts';
@@ -190,8 +190,8 @@ function assertRosters({ state, assert }: Inspection): void {
   for (const service of state.catalog.allServices()) {
     if (standsForNodes(service.name)) continue;
     let uncounted = 0;
-    for (const instance of service.instances()) 
- if (isServing(instance) && !isPreview(instance.registration.metadata.environment)) uncounted++;
+    for (const instance of service.instances())
+      if (isServing(instance) && !isPreview(instance.registration.metadata.environment)) uncounted++;
     for (const roster of state.rosters.of(service.name)) {
       assert(!isPreview(roster.environment), 'A preview has no roster', roster.environment);
       uncounted -= roster.serving;

@@ -1,8 +1,8 @@
 /** Keeps the rosters within their limits of memory and of number. */
 
-import { maxFurtherEnvironments } from '../model/environment-refusals.ts';
-import { isFurther } from '../model/environment-names.ts';
 import { type Sliced, slice, sorting } from '../base/slices.ts';
+import { isFurther } from '../model/environment-names.ts';
+import { maxFurtherEnvironments } from '../model/environment-refusals.ts';
 import type { Environment } from '../model/records.ts';
 import { isFlapping } from './crash-loops.ts';
 import { maxDepartedBytes } from './footprint.ts';

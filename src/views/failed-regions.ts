@@ -1,7 +1,7 @@
-import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice, sorting } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { isPreview } from '../model/environment-names.ts';
 import type { InstanceHeader } from '../model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { FailedRegion } from '../model/overview.ts';

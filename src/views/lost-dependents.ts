@@ -1,9 +1,9 @@
-import { beyondPreviews } from './verdict/needs.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ReadonlyRosters } from '../roster/rosters.ts';
 import { removalOf } from './service-past.ts';
+import { beyondPreviews } from './verdict/needs.ts';
 
 /** Maps a service name to the services that depended on it until their own last instance crashed or expired. */
 export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;

@@ -1,10 +1,10 @@
 /** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
-import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import { clashText } from '../model/consul/spellings.ts';
 import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
+import { isPreview } from '../model/environment-names.ts';
 import { unpackRegistration } from '../model/instance-header.ts';
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
@@ -99,7 +99,8 @@ export class Mentions {
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
     for (const { registration, maintenance } of listed.headers()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
-      if (isOwn && !isPreview(registration.metadata.environment)) this.#drained.take({ registration: unpackRegistration(registration), maintenance });
+      if (isOwn && !isPreview(registration.metadata.environment))
+        this.#drained.take({ registration: unpackRegistration(registration), maintenance });
       if (slice.isOver()) yield;
     }
   }

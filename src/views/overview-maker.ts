@@ -1,12 +1,19 @@
-import { isPreview } from '../model/environment-names.ts';
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { isPreview } from '../model/environment-names.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
-import { countFailing, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf, withoutPreviews } from '../model/verdict.ts';
+import {
+  countFailing,
+  type EnvironmentVerdict,
+  servingOf,
+  type Verdict,
+  verdictsOf,
+  withoutPreviews,
+} from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';

@@ -1,8 +1,8 @@
 /** What the history adds to a problem of the overview: how the number of serving instances has changed. */
 
-import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { isPreview } from '../model/environment-names.ts';
 import type { InstanceHeader } from '../model/instance-header.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Problem } from '../model/overview.ts';

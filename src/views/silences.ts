@@ -1,9 +1,9 @@
 /** Finds the instances that fell silent together, so that the reports can name their one cause. */
 
-import { isPreview } from '../model/environment-names.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import { leadingNames } from '../base/top-n.ts';
 import { type ClusterEvent, lastingSilenceIn } from '../model/causes/cluster-events.ts';
+import { isPreview } from '../model/environment-names.ts';
 import type { Instance } from '../model/machine.ts';
 import { isNodeInstance, silentSince } from '../model/nodes/nodes.ts';
 import type { Silence } from '../model/overview.ts';

@@ -8,7 +8,9 @@ import { Incidents } from '../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 
 function sent(name: string, id: string, environment: string): Registration {
-  const { body, compat } = toRegistration(parseService({ Name: name, ID: id, Port: 80, Meta: { environment } }, '', 'h1'));
+  const { body, compat } = toRegistration(
+    parseService({ Name: name, ID: id, Port: 80, Meta: { environment } }, '', 'h1'),
+  );
   return { ...registration(name, id, body.metadata), permanent: true, compat };
 }
 
@@ -32,7 +34,11 @@ test('the stored instances with prod move in one entry, keep their leases, and r
   const leases = () => Array.from(machine.state.catalog.all(), ({ leaseId }) => leaseId);
   const before = leases();
   expect(raise(storedProductionLevel - 1)).toEqual([]);
-  const moved = raise(storedProductionLevel).map(({ type, instance: { registration } }) => [type, registration.id, registration.metadata]);
+  const moved = raise(storedProductionLevel).map(({ type, instance: { registration } }) => [
+    type,
+    registration.id,
+    registration.metadata,
+  ]);
   expect(moved).toEqual(['db0', 'db1', 'db2'].map((id) => ['updated', id, { environment: 'production' }]));
   expect(leases()).toEqual(before);
   expect((await machine.why('db')).verdict).toMatchObject({ state: 'up', serving: 3, environment: 'production' });

@@ -3,12 +3,12 @@
  * relies on the last response for that token. A token about which it knows nothing may use only what it registered itself.
  */
 
-import { coversEnvironment } from '../../model/access/environments.ts';
 import { environmentsOf, mayChange } from '../../api/access/grants.ts';
 import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { detached } from '../../base/text/own-copy.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { coversEnvironment } from '../../model/access/environments.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
@@ -75,7 +75,8 @@ export class Callers {
     const names = service ? nativeNamesOf(service.name) : [];
     const name = names.find((each) => mayChange(identity, each)) ?? names[0] ?? agentService;
     const environments = environmentsOf(identity, name);
-    if (mayChange(identity, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta)))) return;
+    if (mayChange(identity, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta))))
+      return;
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';

@@ -1,10 +1,10 @@
-import { standardEnvironments } from '../../model/environment-names.ts';
-import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../model/misleading-tags.ts';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
+import { standardEnvironments } from '../../model/environment-names.ts';
+import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../model/misleading-tags.ts';
 import type { Environment } from '../../model/records.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
@@ -65,9 +65,15 @@ function storedEnvironmentOf({ ServiceMeta, ServiceTags }: Listed): Environment 
 
 function problemsOfTags(listed: readonly Listed[]): readonly string[] {
   const tagged = listed.map(
-    (each): Tagged => ({ environment: storedEnvironmentOf(each), tags: each.ServiceTags.map((tag) => tag.toLowerCase()) }),
+    (each): Tagged => ({
+      environment: storedEnvironmentOf(each),
+      tags: each.ServiceTags.map((tag) => tag.toLowerCase()),
+    }),
   );
-  return [...tagged.flatMap(tagProblems), ...standardEnvironments.flatMap((each) => shortTagProblem(each, tagged) ?? [])];
+  return [
+    ...tagged.flatMap(tagProblems),
+    ...standardEnvironments.flatMap((each) => shortTagProblem(each, tagged) ?? []),
+  ];
 }
 
 function problemsOf(listed: Listed): readonly string[] {

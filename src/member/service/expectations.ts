@@ -1,9 +1,9 @@
 /** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
 
-import { isPreview } from '../../model/environment-names.ts';
-import { coversEnvironment } from '../../model/access/environments.ts';
 import { nearestName } from '../../base/text/nearest-name.ts';
+import { coversEnvironment } from '../../model/access/environments.ts';
 import { outsideNode } from '../../model/access/node-limits.ts';
+import { isPreview } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ExpectationResult } from '../../model/expectation.ts';
 import type { ExpectCommand } from '../../model/machine.ts';

@@ -1,7 +1,7 @@
 /** The messages for what the state machine refuses because of a source. */
 
-import { environmentRefusalError } from '../environment-refusals.ts';
 import { outsideEnvironments } from '../access/environments.ts';
+import { environmentRefusalError } from '../environment-refusals.ts';
 import { invalidField, RegistryError } from '../errors.ts';
 import type { InstanceKey } from '../service.ts';
 import type { Excess, RefusedItem, SourceRefusal } from './source-commands.ts';

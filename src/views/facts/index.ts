@@ -3,9 +3,9 @@
  * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
  */
 
-import { isPreview } from '../../model/environment-names.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
+import { isPreview } from '../../model/environment-names.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import {
   type EnvironmentVerdict,

@@ -1,7 +1,7 @@
 /** Finds the environments in which other services need a service. */
 
-import { isPreview } from '../../model/environment-names.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
+import { isPreview } from '../../model/environment-names.ts';
 import type { Environment } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';

@@ -15,7 +15,9 @@ export interface Scope {
 }
 
 /** Most services have one environment, and the overview asks for thousands of them. */
-const onlyScopes = new Map<Environment | undefined, readonly Scope[]>([...standardEnvironments, undefined].map((key) => [key, divided(new Set([key]), new Map())]));
+const onlyScopes = new Map<Environment | undefined, readonly Scope[]>(
+  [...standardEnvironments, undefined].map((key) => [key, divided(new Set([key]), new Map())]),
+);
 
 /**
  * Instances without an environment share the verdict of production. They get their own while other listed instances name

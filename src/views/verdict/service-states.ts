@@ -8,7 +8,12 @@ import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
-import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf, verdictsOutsidePreviews } from '../../model/verdict.ts';
+import {
+  type EnvironmentVerdict,
+  namedEnvironmentOf,
+  verdictsOf,
+  verdictsOutsidePreviews,
+} from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
@@ -69,7 +74,8 @@ function stateIn(
 
 /** Yields the listed services, and those that can need attention without any instance. */
 function* namesIn(catalog: ReadonlyCatalog, failing: Iterable<string>, needed: Iterable<string>): Iterable<string> {
-  for (const { name } of catalog.allServices()) yield name;
+  for (const service of catalog.allServices())
+    if (beyondPreviews(service) || catalog.dependents.countOf(service.name) > 0) yield service.name;
   yield* failing;
   yield* needed;
   yield* examinedMissing(catalog);

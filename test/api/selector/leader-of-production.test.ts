@@ -15,7 +15,10 @@ test('each interface finds a leader without an environment as the leader of prod
   }
   // A caller that chooses by tags or labels itself sees only the instance's own environment.
   for (const way of ways.all.filter(({ choosesItself, title }) => !choosesItself && title !== 'prometheus, labels')) {
-    for (const [environment, leader] of [['production', 1], ['staging', 3]] as const) {
+    for (const [environment, leader] of [
+      ['production', 1],
+      ['staging', 3],
+    ] as const) {
       const response = way.ask({ service: 'db', environment, leader: true, region: 'local' });
       if (response) expect(numbersIn(await response), `${way.title} in ${environment}`).toEqual([leader]);
     }

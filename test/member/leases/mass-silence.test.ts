@@ -202,7 +202,8 @@ describe.each([false, true])('under a leader that is elected just after a lock e
 test('the end of a large preview is no mass silence, but a preview shares one with other hosts', () => {
   const silencesWhile = (heard: readonly number[]) => {
     const hosts = new Hosts(300, 1, furtherEnvironmentsLevel);
-    for (const host of upTo(6)) hosts.add(host + 1, registration('web', `i${host}`, { environment: 'pr-1-on-staging' }));
+    for (const host of upTo(6))
+      hosts.add(host + 1, registration('web', `i${host}`, { environment: 'pr-1-on-staging' }));
     hosts.hear(heard, 35);
     return [hosts.silences.length, hosts.states('web')];
   };

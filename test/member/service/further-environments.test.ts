@@ -45,14 +45,20 @@ test.each([
   [preview, preview, true],
   [preview, 'staging', false],
   [undefined, preview, false],
-] as const)('the failed calls of a caller in %s to an instance in %s count: %s', async (environment, called, counts) => {
-  const { registry } = running.member;
-  const name = `in-${called}`;
-  const { lease_id } = await register(name, 'a', called);
-  const caller = { name: 'shop', id: `${environment}-to-${called}`, environment };
-  await registry.reportCalls({ caller, instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }] });
-  expect(registry.callReports.from(caller)).toHaveLength(Number(counts));
-});
+] as const)(
+  'the failed calls of a caller in %s to an instance in %s count: %s',
+  async (environment, called, counts) => {
+    const { registry } = running.member;
+    const name = `in-${called}`;
+    const { lease_id } = await register(name, 'a', called);
+    const caller = { name: 'shop', id: `${environment}-to-${called}`, environment };
+    await registry.reportCalls({
+      caller,
+      instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }],
+    });
+    expect(registry.callReports.from(caller)).toHaveLength(Number(counts));
+  },
+);
 
 test('a cluster below the feature level refuses a further environment', async () => {
   const older = await startMember(undefined, undefined, {}, { featureLevel: 13 });

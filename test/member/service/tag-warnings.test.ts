@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { directoryWith } from '../../agent/config/directories.ts';
 import { startMember } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
@@ -23,8 +23,20 @@ const cases: Record<string, readonly [instances: readonly Tagged[], warning: str
   'only-tag': [[[undefined, 'staging']], 'The tag "staging" sets no environment'],
   'further-tag': [[[undefined, 'staging-qa']], 'Set its environment to staging-qa'],
   'test-in-production': [[['production', 'test']], 'The tag "test" is also a name of the environment staging'],
-  canary: [[['production', 'prod'], ['production', 'canary']], 'Only some instances in the environment production'],
-  stable: [[['production', 'canary'], ['production', 'prod']], 'Only some instances in the environment production'],
+  canary: [
+    [
+      ['production', 'prod'],
+      ['production', 'canary'],
+    ],
+    'Only some instances in the environment production',
+  ],
+  stable: [
+    [
+      ['production', 'canary'],
+      ['production', 'prod'],
+    ],
+    'Only some instances in the environment production',
+  ],
 };
 
 test('the registration and doctor warn of the same misleading tags, and of no others', async () => {
@@ -32,9 +44,13 @@ test('the registration and doctor warn of the same misleading tags, and of no ot
     let warnings: unknown;
     for (const [at, [environment, ...tags]] of instances.entries()) {
       const own = { id: `i${at}`, version: '1.0.0', interfaces: { TCP: `127.0.0.1:${80 + at}` }, permanent: true };
-      ({ warnings } = (await call(running.url, 'POST', '/v1/services', { name, ...own, metadata: { environment, tags } })).body);
+      ({ warnings } = (
+        await call(running.url, 'POST', '/v1/services', { name, ...own, metadata: { environment, tags } })
+      ).body);
     }
-    expect(warnings ?? [], name).toEqual(warning ? [{ field: 'metadata.tags', message: expect.stringContaining(warning) }] : []);
+    expect(warnings ?? [], name).toEqual(
+      warning ? [{ field: 'metadata.tags', message: expect.stringContaining(warning) }] : [],
+    );
   }
   await running.putToConsul('service/register', { Name: 'of-consul', Port: 80, Tags: ['Staging'] });
   const { out } = await run(['doctor', '--url', running.url]);
@@ -49,17 +65,25 @@ test.each([
   ['staging', undefined, true],
   ['staging', 'staging', false],
   ['', undefined, false],
-])('with MANIFEST_ENVIRONMENT=%s, register and apply warn of an instance in %s: %s', async (variable, environment, warns) => {
-  vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
-  try {
+])(
+  'with MANIFEST_ENVIRONMENT=%s, register and apply warn of an instance in %s: %s',
+  async (variable, environment, warns) => {
+    const surroundings = { environment: { MANIFEST_ENVIRONMENT: variable } };
     const name = `web-${variable}-${environment}`;
     const entry = { name: `${name}-file`, interfaces: { CLI: 'web' }, metadata: { environment } };
-    const flags = ['--version', '1.0.0', '--interface', 'CLI=web', ...(environment ? ['--environment', environment] : [])];
-    for (const command of [['register', name, ...flags], ['apply', `${directoryWith({ 'a.json': entry })}/a.json`]]) {
-      const { code, err } = await run([...command, '--url', running.url]);
+    const flags = [
+      '--version',
+      '1.0.0',
+      '--interface',
+      'CLI=web',
+      ...(environment ? ['--environment', environment] : []),
+    ];
+    for (const command of [
+      ['register', name, ...flags],
+      ['apply', `${directoryWith({ 'a.json': entry })}/a.json`],
+    ]) {
+      const { code, err } = await run([...command, '--url', running.url], surroundings);
       expect([code, err.includes('Commands ignore MANIFEST_ENVIRONMENT')], err).toEqual([0, warns]);
     }
-  } finally {
-    vi.unstubAllEnvs();
-  }
-});
+  },
+);

@@ -19,7 +19,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
     file: 'src/registry/catalog/listed-service.ts',
     search: 'else if (sizeOf(counts) === 0) delete this.#environments[environment];',
     replacement: '',
-    caughtBy: [{ test: ofState, named: '10,000 previews' }],
+    caughtBy: [{ test: ofState, named: 'previews that come and go' }],
   },
   {
     problem: null,

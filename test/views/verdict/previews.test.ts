@@ -20,8 +20,12 @@ function alarmsOf(world: World) {
     problems: problems.map(({ dependents: _names, dependents_total: _total, facts: _facts, ...problem }) => problem),
     notes: [service_notes, vanished_services, minimum_notes].map((notes) => notes?.map(({ service }) => service)),
     others: { drained_instances, silences, instances_lost },
-    series: inOneGo(findingServiceStates(world.records)).services.toSorted((a, b) => a.service.localeCompare(b.service)),
-    verdicts: services.map((service) => environments.map((environment) => verdictOf(world, service, environment))),
+    series: inOneGo(findingServiceStates(world.records)).services.toSorted((a, b) =>
+      a.service.localeCompare(b.service),
+    ),
+    verdicts: services.map((service) =>
+      environments.map((environment) => ({ environment, ...verdictOf(world, service, environment) })),
+    ),
   };
 }
 
@@ -45,7 +49,10 @@ test.each(isLongRun ? [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] : [1, 2])(
     while (taken.length < 40) {
       const name = random.oneOf(names);
       const step: Step = steps[name];
-      const place = { service: random.oneOf((step.of ?? services) as typeof services), environment: random.oneOf(environments) };
+      const place = {
+        service: random.oneOf((step.of ?? services) as typeof services),
+        environment: random.oneOf(environments),
+      };
       const target = plain.servingAt(place)[0]?.registration.id;
       // A rollout takes its version from the revision, in which the two worlds differ.
       if ((step.of && !target) || name === 'roll out a version') continue;
@@ -99,7 +106,10 @@ test('why finds a past outage of a separate environment beside a healthy staging
   world.wait(100);
   world.start('mail/qa', { environment: 'staging-qa' });
   world.wait(100);
-  expect(await world.why('mail', { at })).toMatchObject({ cause: 'crash', summary: expect.stringContaining('in staging-qa') });
+  expect(await world.why('mail', { at })).toMatchObject({
+    cause: 'crash',
+    summary: expect.stringContaining('in staging-qa'),
+  });
 });
 
 test.each([

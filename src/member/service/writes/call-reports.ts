@@ -1,7 +1,7 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../history/call-report-store.ts';
-import { crossingOf, outsideEnvironments, coversEnvironment } from '../../../model/access/environments.ts';
+import { coversEnvironment, crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
 import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
 import type { CallingService, InstanceCalls } from '../../../model/causes/call-reports.ts';
 import { isPreview } from '../../../model/environment-names.ts';

@@ -1,5 +1,5 @@
-import { environmentRefusalError } from '../../../model/environment-refusals.ts';
 import { type NodeLimited, outsideNode } from '../../../model/access/node-limits.ts';
+import { environmentRefusalError } from '../../../model/environment-refusals.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { CommandResult } from '../../../model/machine.ts';
 import type { ServedOptions } from '../../../model/service.ts';
@@ -78,7 +78,8 @@ export class Writes {
       requestIdOnNode(requestId, options),
     );
     if (result.type === 'refused' && result.code === 'other_node') throw outsideNode(options.onNode, result.details);
-    if (result.type === 'refused' && result.code === 'environment_refused') throw environmentRefusalError(result.details);
+    if (result.type === 'refused' && result.code === 'environment_refused')
+      throw environmentRefusalError(result.details);
     if (types.includes(result.type as Type)) return result as ResultOf<Type>;
     throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
   }
