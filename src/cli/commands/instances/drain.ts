@@ -3,6 +3,7 @@ import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { isBeyondReadLimit, unlessBeyondReadLimit } from '../../../model/access/read-limits.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
 import { shortfallIn } from '../../../model/drains/refusal.ts';
+import { isFurther } from '../../../model/environment-names.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
 import { standsForNodes } from '../../../model/nodes/nodes.ts';
@@ -189,14 +190,19 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
 }
 
 async function warnIfLast(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
-  const [{ value: instances }, overview] = await Promise.all([
-    client.calls.getInstances(name, {}),
+  const [all, overview] = await Promise.all([
+    client.getInstances(name),
     client.overview().catch(unlessBeyondReadLimit),
   ]);
   const { verdict, unserved } = overview?.problems.find(({ service }) => service === name) ?? {};
+  const environment = all.find((each) => each.id === id)?.metadata.environment;
+  // A further environment shares no callers with the others.
+  const instances = all.filter(({ metadata }) =>
+    isFurther(environment) ? metadata.environment === environment : !isFurther(metadata.environment),
+  );
   const warnings: (string | null)[] = [];
   if (verdict) {
-    warnings.push(drainWarningOf(name, verdict, instances.find((each) => each.id === id)?.metadata.environment));
+    warnings.push(drainWarningOf(name, verdict, environment));
   } else if (chosenRecords(instances, 'clients')[0]?.draining) {
     // A limited reader gets no verdict, and a member of an earlier release gives none.
     warnings.push(`no other instance of ${name} is up${effectOf(await findFailoverRegion(client, name))}`);
@@ -218,7 +224,10 @@ export function drainWarningOf(
   const word = own.state === 'down' ? 'down' : 'draining';
   if (own.serving > 0 || verdictsOf(verdict).some((each) => !each.environment && each.serving > 0))
     return `${name} is ${word} in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
-  const serving = verdictsOf(verdict).flatMap((each) => (each.serving > 0 ? (each.environment ?? []) : []));
+  if (isFurther(environment)) return `no other instance of ${name} is up in ${environment}${effectOf(own.region)}`;
+  const serving = verdictsOf(verdict).flatMap((each) =>
+    each.serving > 0 && !isFurther(each.environment) ? (each.environment ?? []) : [],
+  );
   if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;
   const moved = `clients that name no environment move to ${serving.join(' and ')}`;
   return `${name} is ${word} in ${environment}: no other instance is up there, so ${moved}`;
