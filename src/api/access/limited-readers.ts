@@ -86,7 +86,8 @@ export function checkQuery(
 
 export function checkListing({ scope }: { readonly scope: ListingScope }, reader: Reader): void {
   // Consul's API reads the instances that stand for the nodes as a list, and a list is filtered.
-  if (scope.of !== 'service' || standsForNodes(scope.name)) return;
+  // Its lists that are always empty read a service without a name.
+  if (scope.of !== 'service' || standsForNodes(scope.name) || scope.name === '') return;
   const other = scope.standIn ?? scope.distinctName;
   if (other === undefined || !mayLookUp(reader.readLimit, other)) checkLookup(scope, reader);
 }
