@@ -5,7 +5,7 @@
 
 import { nearestName } from '../../base/text/nearest-name.ts';
 import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
-import { isFurther } from '../../model/environment-names.ts';
+import { allEnvironments, isFurther } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { cursorAfter } from '../../model/queries/cursor.ts';
@@ -21,6 +21,9 @@ const recordsPerService = 10;
 
 /** No instance id sorts after this one, so a cursor with it continues at the next service. */
 const lastId = 'z'.repeat(maxIdCharacters);
+
+/** The lists that replace the catalog for a limited reader cover all environments, as the catalog does. */
+export const likeCatalog: InstanceFilter = { include_environment: allEnvironments };
 
 /** Returns the first matching instance of each service, without reading all instances of large services. */
 export async function oneOfEachService(

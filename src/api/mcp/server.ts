@@ -12,7 +12,7 @@ import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { parseCatalogQuery } from '../../model/queries/queries.ts';
 import { operations } from '../operations.ts';
-import { oneOfEachService } from './lookups.ts';
+import { likeCatalog, oneOfEachService } from './lookups.ts';
 import type { McpReader } from './reader.ts';
 import { serviceIn, uriOf } from './resources.ts';
 import type { ToolOutput } from './results.ts';
@@ -105,7 +105,7 @@ async function serviceNames(
     return { names: services.map(({ name }) => name), next };
   } catch (error) {
     if (!isBeyondReadLimit(error)) throw error;
-    return { names: [...(await oneOfEachService(reader, {})).keys()], next: null };
+    return { names: [...(await oneOfEachService(reader, likeCatalog)).keys()], next: null };
   }
 }
 

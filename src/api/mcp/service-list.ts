@@ -6,12 +6,12 @@ import type { ProblemKind } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
 import type { Metadata } from '../../model/records.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
-import type { CatalogQuery } from '../../model/service.ts';
+import type { CatalogQuery, InstanceFilter } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { serves, type Verdict } from '../../model/verdict.ts';
 import { descriptionIn } from '../../search/description.ts';
 import { operations } from '../operations.ts';
-import { latestRemovals, oneOfEachService, summariesOf } from './lookups.ts';
+import { latestRemovals, likeCatalog, oneOfEachService, summariesOf } from './lookups.ts';
 import type { McpReader } from './reader.ts';
 import { copyAgeOf } from './regions.ts';
 import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
@@ -47,7 +47,7 @@ interface Row {
 
 export async function listServices(reader: McpReader, query: ServiceListQuery): Promise<ToolOutput> {
   const page = await pageFromReports(reader, query).catch(unlessBeyondReadLimit);
-  return page ?? pageOf(reader, query, rowsFromInstances(reader, query));
+  return page ?? pageOf(reader, query, rowsFromInstances(reader, query), likeCatalog);
 }
 
 async function pageFromReports(reader: McpReader, asked: ServiceListQuery): Promise<ToolOutput> {
@@ -55,13 +55,22 @@ async function pageFromReports(reader: McpReader, asked: ServiceListQuery): Prom
   return pageOf(reader, query, rowsOf(reader, query));
 }
 
-async function pageOf(reader: McpReader, query: ServiceListQuery, all: AsyncIterable<Row>): Promise<ToolOutput> {
+async function pageOf(
+  reader: McpReader,
+  query: ServiceListQuery,
+  all: AsyncIterable<Row>,
+  filter: InstanceFilter = {},
+): Promise<ToolOutput> {
   const rows: Row[] = [];
   // One row more than a page shows whether there is a next page.
   for await (const row of all) if (rows.push(row) > servicesPerPage) break;
   const page = rows.slice(0, servicesPerPage);
   const last = rows.length > page.length ? page.at(-1) : undefined;
-  const records = await oneOfEachService(reader, { ...regionOf(query), services: page.map(({ service }) => service) });
+  const records = await oneOfEachService(reader, {
+    ...filter,
+    ...regionOf(query),
+    services: page.map(({ service }) => service),
+  });
   const services = page.map(({ lastMetadata = {}, copyAge: _, verdict, instances_unhealthy, ...row }) => ({
     ...row,
     ...verdictBeside(row.status, verdict, { name: row.service, instances_unhealthy }),
@@ -138,7 +147,11 @@ async function* otherRows(
 
 /** A limited reader may not read the catalog, so its rows have no verdict and no problem. */
 async function* rowsFromInstances(reader: McpReader, query: ServiceListQuery): AsyncGenerator<Row> {
-  const filter = { ...regionOf(query), ...(query.owner !== undefined && { metadata: { owner: query.owner } }) };
+  const filter = {
+    ...likeCatalog,
+    ...regionOf(query),
+    ...(query.owner !== undefined && { metadata: { owner: query.owner } }),
+  };
   const after = query.cursor === undefined ? '' : (parseCursor(query.cursor)?.name ?? '');
   const statuses = new Map<string, ServiceHealth>();
   // A service has the best status of its instances.
