@@ -35,12 +35,17 @@ const forgetAfterMs = 10 * 60_000;
 /** This limits the memory to about 60 MB. Further leases get their heartbeats forwarded, but are not extended. */
 const maxLeases = 200_000;
 
+/** Heartbeats that no member has confirmed may name instances that do not exist, so they must leave room for the others. */
+const maxLeasesForUnconfirmed = maxLeases / 2;
+
 const maxMs = 2 ** 31 - 1;
 
 interface Lease {
   /** Stands for the lease in the `Backlog`. It is negative, so that it differs from the lease ids of a member in this process. */
   readonly number: number;
   target: HeartbeatTarget;
+  /** Whether a member has ever confirmed a heartbeat or a registration of this lease to this gateway. */
+  isConfirmed: boolean;
   /** When its last heartbeat arrived, in the time that the backlog has earned. */
   seenAtServedMs: number;
   /** The time since this moment on the monotonic clock is either silence of the instance, or delay in the gateway. */
@@ -55,7 +60,7 @@ interface Lease {
 /**
  * Slows the lease clock for the leases of one gateway, while their heartbeats may wait in that gateway (docs/overload.md).
  *
- * The gateway measures its progress with a `Backlog`, as a member does. It remembers the leases whose heartbeats it has forwarded.
+ * The gateway measures its progress with a `Backlog`, as a member does. It remembers the leases whose heartbeats it has received.
  * When it falls behind, it tells the members for how long each lease has been silent by that slow clock, and the members renew
  * the leases that would otherwise expire too early. The leases of other clients are not affected.
  */
@@ -79,6 +84,9 @@ export class LeaseGuard {
 
   /** Notes that a heartbeat has arrived, even if the gateway cannot forward it. */
   seen(target: HeartbeatTarget, options: ServedOptions): void {
+    // A gateway that is starved from its start may never see a response, because its clients give up first.
+    const leases = this.#byToken.get(options.authToken);
+    if (leases && !leases.has(keyOf(target)) && this.#size < maxLeasesForUnconfirmed) this.#add(leases, target);
     const lease = this.#leaseOf(target, options);
     if (!lease) return;
     const { servedMs } = this.#backlog;
@@ -92,10 +100,17 @@ export class LeaseGuard {
   async forwarding<T>(targets: readonly HeartbeatTarget[], options: ServedOptions, response: Promise<T>): Promise<T> {
     const leases = targets.flatMap((target) => this.#leaseOf(target, options) ?? []);
     for (const lease of leases) lease.inFlight++;
+    let hasResponse = true;
     try {
       return await response;
+    } catch (error) {
+      hasResponse = error instanceof RegistryError && !isWorthAnother(error);
+      throw error;
     } finally {
       for (const lease of leases) {
+        // If the response confirms the lease, `renewed` adds it again.
+        if (hasResponse && !lease.isConfirmed && this.#leaseOf(lease.target, options) === lease)
+          this.ended(lease.target, options);
         lease.inFlight--;
         lease.seenAtServedMs = this.#backlog.servedMs;
       }
@@ -111,29 +126,36 @@ export class LeaseGuard {
 
   /** Notes that a member has confirmed a heartbeat or a registration. */
   renewed(target: HeartbeatTarget, { authToken, client = '' }: ServedOptions): void {
-    const key = keyOf(target);
     const leases = this.#byToken.get(authToken) ?? new Map<string, Lease>();
-    let lease = leases.get(key);
+    let lease = leases.get(keyOf(target));
     if (!lease) {
       if (this.#size >= maxLeases) return;
-      lease = {
-        number: --this.#lastNumber,
-        target,
-        seenAtServedMs: 0,
-        sinceMs: 0,
-        isWaiting: false,
-        inFlight: 0,
-        askAtMs: 0,
-      };
-      this.#byToken.set(authToken, leases.set(key, lease));
-      this.#size++;
+      lease = this.#add(leases, target);
+      this.#byToken.set(authToken, leases);
     }
     lease.target = target;
+    lease.isConfirmed = true;
     lease.seenAtServedMs = this.#backlog.servedMs;
     lease.sinceMs = this.#clock.monotonicMs();
     lease.isWaiting = false;
     lease.askAtMs = 0;
     this.#backlog.renewed(lease.number, client);
+  }
+
+  #add(leases: Map<string, Lease>, target: HeartbeatTarget): Lease {
+    const lease = {
+      number: --this.#lastNumber,
+      target,
+      isConfirmed: false,
+      seenAtServedMs: this.#backlog.servedMs,
+      sinceMs: this.#clock.monotonicMs(),
+      isWaiting: false,
+      inFlight: 0,
+      askAtMs: 0,
+    };
+    leases.set(keyOf(target), lease);
+    this.#size++;
+    return lease;
   }
 
   ended(target: HeartbeatTarget, { authToken }: ServedOptions): void {

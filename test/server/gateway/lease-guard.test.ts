@@ -128,6 +128,32 @@ test('a heartbeat that the gateway has to refuse keeps its instance up', async (
   expect(await statuses()).toEqual({ refused: 'up' });
 });
 
+test('a gateway protects a lease from its first heartbeat on, although it never sees a response', async () => {
+  await register('known');
+  await register('new', null);
+  const target = { name: 'web', id: 'new' };
+  guard.seen(target, options);
+  await guard.forwarding([target], options, Promise.reject(new Error('The client has gone.'))).catch(() => {});
+  backlog.enter('fleet');
+  await pass(15_000);
+  expect(await statuses()).toEqual({ known: 'up', new: 'up' });
+});
+
+test('heartbeats that a member refuses, or whose token is unknown, are no delay of the gateway', async () => {
+  await register('known');
+  const [refused, foreign] = [
+    { name: 'other', id: 'refused' },
+    { name: 'web', id: 'foreign' },
+  ];
+  for (let i = 0; i < 3; i++) {
+    guard.seen(refused, options);
+    await guard.forwarding([refused], options, Promise.reject(new RegistryError('forbidden', 'No.'))).catch(() => {});
+    guard.seen(foreign, { authToken: 'wrong' });
+    await pass(2_000);
+  }
+  expect(calls).toEqual([]);
+});
+
 test('an extension needs the right to send heartbeats', async () => {
   await register('foreign', { ...options, authToken: 'wrong' });
   backlog.enter('fleet');
