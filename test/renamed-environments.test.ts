@@ -3,14 +3,13 @@
 import { describe } from 'vitest';
 
 const files = {
-  development: ['client-cases/environment', 'views/reach-of-clients', 'views/why/leaders'],
+  development: ['views/reach-of-clients', 'views/why/leaders'],
   // Most tests use staging as their second environment.
   staging: [
     'api/selector/leader-of-production',
     'registry/locks/elections',
-    'registry/locks/claims',
     'model/drains/guard',
-    'member/service/guarded-drains',
+    'registry/drains/instance-drains',
     'views/environments',
     'views/verdict/states',
     'views/verdict/facts',

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { directoryWith } from '../../agent/config/directories.ts';
 import { startMember } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
@@ -68,7 +68,6 @@ test.each([
 ])(
   'with MANIFEST_ENVIRONMENT=%s, register and apply warn of an instance in %s: %s',
   async (variable, environment, warns) => {
-    const surroundings = { environment: { MANIFEST_ENVIRONMENT: variable } };
     const name = `web-${variable}-${environment}`;
     const entry = { name: `${name}-file`, interfaces: { CLI: 'web' }, metadata: { environment } };
     const flags = [
@@ -82,7 +81,9 @@ test.each([
       ['register', name, ...flags],
       ['apply', `${directoryWith({ 'a.json': entry })}/a.json`],
     ]) {
-      const { code, err } = await run([...command, '--url', running.url], surroundings);
+      // `run` restores the variables.
+      vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
+      const { code, err } = await run([...command, '--url', running.url]);
       expect([code, err.includes('Commands ignore MANIFEST_ENVIRONMENT')], err).toEqual([0, warns]);
     }
   },
