@@ -504,5 +504,5 @@ test('an error does not cut a character of a long value in half, which strict JS
 
 test('the error for a wrong environment names the value', () => {
   const body = { name: 'web', version: '1.0.0', interfaces: { CLI: 'web' }, metadata: { environment: 'qa' } };
-  expect(() => parseRegistration(body, defaultTtlPolicy, () => 'id')).toThrow('or "production", not "qa".');
+  expect(() => parseRegistration(body, defaultTtlPolicy, () => 'id')).toThrow('not "qa". You may mean "staging-qa".');
 });
