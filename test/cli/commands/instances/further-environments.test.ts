@@ -62,7 +62,7 @@ test('list works with a member that does not know further environments, unless i
 test('drain finds an instance in a further environment, and keeps its minimum', async () => {
   const { client, command } = await registryWith({ 'db/s': 'staging', 'db/qa': 'staging-qa' });
   expect((await command('drain db qa --min-up 1')).err).toContain('too_few_instances');
-  expect((await command('drain db qa')).code).toBe(0);
+  expect((await command('drain db qa')).err).toContain('no other instance of db is up in staging-qa');
   expect(await client.getInstances('db', { environment: 'staging-qa' })).toMatchObject([{ draining: true }]);
 });
 
