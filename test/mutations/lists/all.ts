@@ -27,6 +27,7 @@ import { sourceMutations } from './sources.ts';
 import { storageMutations } from './storage.ts';
 import { typescriptClientMutations } from './typescript-client.ts';
 import { verdictMutations } from './verdicts.ts';
+import { visibilityMutations } from './visibility.ts';
 
 const layers = [
   raftMutations,
@@ -46,6 +47,7 @@ const layers = [
   registryMutations,
   presumptionMutations,
   verdictMutations,
+  visibilityMutations,
   acceptedRequestMutations,
   fleetMutations,
   furtherEnvironmentMutations,
