@@ -83,7 +83,7 @@ class Wsgiref(unittest.TestCase):
         self.start()
         silent, answer = (self.call("GET", path, EVENTS if self.kind == "wsgiref" else {}) for path in ("/events", "/answer"))
         self.program.send_signal(signal.SIGTERM)
-        self.assertTrue(answer.read().endswith(b"done\n\n"))
+        self.assertTrue(answer.read().endswith(b"data: 1\n\ndata: done\n\n"))
         self.expect_error(silent)
         self.expect_clean_end()
         self.assertEqual("streams were told" in self.output, self.kind == "uvicorn")
@@ -137,6 +137,15 @@ class HttpServer(Wsgiref):
             self.expect_error(response)
         self.expect_clean_end()
         self.assertGreater(time.monotonic() - began, 1)
+
+    def test_cleans_up_while_an_endless_stream_still_uses_the_grace(self) -> None:
+        self.start(grace=10)
+        ticker = self.call("GET", "/ticker", EVENTS)
+        self.program.send_signal(signal.SIGTERM)
+        self.assertIn(b"data: cleaned up\n", ticker)
+        self.expect_error(ticker)
+        self.expect_clean_end()
+        self.assertEqual(self.output.count("lifespan ended"), self.kind == "uvicorn")
 
     def test_a_request_that_outlasts_the_grace_ends_the_process(self) -> None:
         self.start(grace=1)

@@ -16,6 +16,12 @@ const maxDrainMs = 5_000;
 /** After the last other request, the program has this time to end its WebSockets and streams of events. */
 const streamsMs = 1_000;
 
+/**
+ * A stream of events that still sends may need what the clean-up closes. But it may also never end, and a supervisor may
+ * not wait for the whole grace. So the clean-up waits for such streams only for this share of the grace.
+ */
+const shareOfSendingStreams = 1 / 5;
+
 /** The program's clean-up gets this time even if the requests have used up the grace. */
 const leastCleanUpMs = 3_000;
 
@@ -34,21 +40,24 @@ interface Shutdown {
 export async function leaveOpen(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
   const deadlineMs = monotonicMs() + graceMs;
+  const cleanUpDueMs = monotonicMs() + graceMs * shareOfSendingStreams;
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   await endsBy(traffic?.openRequestsEnded(), deadlineMs);
+  while (close && traffic?.hasSendingStreams && monotonicMs() < cleanUpDueMs) await sleep(systemFacilities, pollMs);
   await awaitCleanUp(close?.(), deadlineMs, shutdown);
 }
 
 export async function shutDown(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
   const deadlineMs = monotonicMs() + graceMs;
+  const cleanUpDueMs = monotonicMs() + graceMs * shareOfSendingStreams;
   const cleanUp = (work: unknown): Promise<void> => awaitCleanUp(work, deadlineMs, shutdown);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   if (!traffic) return cleanUp(close?.());
 
-  const { drained, ownerClosed } = closePort(server);
+  const { drained, ownerClosed, releaseOwner } = closePort(server);
   let onlyStreamsRemain = (): void => {};
   const onlyStreams = new Promise<void>((resolve) => {
     onlyStreamsRemain = resolve;
@@ -57,11 +66,12 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
   // `close` of a server ends only the connections that are idle at that moment.
   const sweep = setInterval(() => {
     traffic.closeIdleConnections();
-    traffic.watchStreams();
-    if (!traffic.hasOnlyEndlessStreams) return;
+    if (!traffic.hasOnlyEndlessStreams || (traffic.hasSendingStreams && monotonicMs() < cleanUpDueMs)) return;
     onlyStreamsRemain();
     streamsEndMs = Math.min(streamsEndMs, monotonicMs() + streamsMs);
-    if (monotonicMs() >= streamsEndMs) traffic.cutOffSilentStreams();
+    if (monotonicMs() < streamsEndMs) return;
+    traffic.cutOffSilentStreams();
+    if (traffic.hasSendingStreams) releaseOwner?.();
   }, pollMs);
   const ended = endsBy(drained, deadlineMs).then((isInTime) => {
     clearInterval(sweep);
@@ -69,9 +79,8 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
       warnLate(shutdown, 'its open requests are cut off. If they need longer');
     traffic.cutOffAll();
   });
-  // The clean-up begins while the streams are open, so that it can end them in their own protocol. An application
-  // has begun its own clean-up already, and finishes that only after its last connection.
-  await Promise.race(ownerClosed ? [ended] : [ended, onlyStreams]);
+  // The clean-up begins while the streams are open, so that it can end them in their own protocol.
+  await Promise.race([ended, onlyStreams]);
   try {
     await cleanUp(ownerClosed).finally(() => cleanUp(close?.()));
   } finally {
@@ -103,18 +112,42 @@ async function untilQuiet(traffic: Traffic | undefined, longestMs: number): Prom
   }
 }
 
-/** `drained` resolves after the last connection, and `ownerClosed` settles after the hooks of an application. */
-function closePort(given: NodeServer | ServerOwner): { drained: Promise<void>; ownerClosed?: Promise<unknown> } {
+interface ClosedPort {
+  /** Resolves after the last connection. */
+  readonly drained: Promise<void>;
+  /** Settles after the hooks of an application. */
+  readonly ownerClosed?: Promise<unknown>;
+  /** Lets an application go on to its hooks, although its server still has connections. */
+  readonly releaseOwner?: () => void;
+}
+
+function closePort(given: NodeServer | ServerOwner): ClosedPort {
   if (!('server' in given)) return { drained: new Promise((resolve) => given.close(() => resolve())) };
+  const { server } = given;
+  const { close } = server;
+  let waiting: ((...facts: unknown[]) => void) | undefined;
+  let isReleased = false;
+  const goOn = (...facts: unknown[]): void => {
+    const closed = waiting;
+    waiting = undefined;
+    closed?.(...facts);
+  };
+  server.close = (closed) => {
+    server.close = close;
+    waiting = closed;
+    return server.close(goOn);
+  };
   const ownerClosed = (async () => given.close())();
   const drained = new Promise<void>((resolve) => {
-    (given.server as Partial<Server>).once?.('close', resolve);
-    ownerClosed.then(
-      () => resolve(),
-      () => resolve(),
-    );
+    (server as Partial<Server>).once?.('close', resolve);
+    const settled = () => isReleased || resolve();
+    ownerClosed.then(settled, settled);
   });
-  return { drained, ownerClosed };
+  const releaseOwner = (): void => {
+    isReleased ||= waiting !== undefined;
+    goOn();
+  };
+  return { drained, ownerClosed, releaseOwner };
 }
 
 async function endsBy(work: unknown, deadlineMs: number): Promise<boolean> {

@@ -25,8 +25,8 @@ const http2InternalError = 2;
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse | undefined;
-  /** When a stream of events last sent something, or when the stop began to watch it. */
-  sentMs?: number;
+  /** When the response to a GET last wrote something, or else when the request arrived. */
+  sentMs: number;
 }
 
 /** Several services can share a server, and so its traffic. */
@@ -105,7 +105,8 @@ export class Traffic {
     const isHttp1 = request.httpVersionMajor === 1;
     if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
     const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
-    const exchange: Exchange = { request, response };
+    const exchange: Exchange = { request, response, sentMs: this.lastArrivalMs };
+    if (response && request.method === 'GET') noteWrites(response, exchange);
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
       if (this.#exchanges.get(channel) === exchange) this.#exchanges.delete(channel);
@@ -118,6 +119,10 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
+  get hasSendingStreams(): boolean {
+    return [...this.#exchanges.values()].some(isSending);
+  }
+
   /** Resolves when the requests that are open now have ended, except for endless streams. */
   async openRequestsEnded(): Promise<void> {
     const open = [...this.#exchanges].filter(([, exchange]) => !isEndless(exchange));
@@ -125,25 +130,10 @@ export class Traffic {
     await Promise.all(open.map(([channel, { response }]) => Promise.race([closed(response), closed(channel)])));
   }
 
-  /** Notes from now on when each stream of events sends something. Before a stop, no write pays for this. */
-  watchStreams(): void {
-    for (const exchange of this.#exchanges.values()) {
-      const { response } = exchange;
-      if (!response || exchange.sentMs !== undefined || !isEndless(exchange)) continue;
-      const { write } = response;
-      exchange.sentMs = systemFacilities.monotonicMs();
-      response.write = (...facts: unknown[]): boolean => {
-        exchange.sentMs = systemFacilities.monotonicMs();
-        return Reflect.apply(write, response, facts);
-      };
-    }
-  }
-
   /** Cuts off the upgraded connections, and the streams of events that no longer send. */
   cutOffSilentStreams(): void {
-    const silentSinceMs = systemFacilities.monotonicMs() - silentMs;
     for (const [channel, exchange] of this.#exchanges)
-      if (isEndless(exchange) && (exchange.sentMs ?? silentSinceMs) <= silentSinceMs) cutOff(channel, exchange);
+      if (isEndless(exchange) && !isSending(exchange)) cutOff(channel, exchange);
   }
 
   closeIdleConnections(): void {
@@ -162,6 +152,20 @@ export class Traffic {
     this.#server.closeAllConnections?.();
     for (const open of [...this.#sessions, ...this.#connections.keys()]) open.destroy();
   }
+}
+
+function noteWrites(response: ServerResponse, exchange: Exchange): void {
+  // Frameworks replace the prototype of a response after this.
+  const own = Object.hasOwn(response, 'write') ? response.write : undefined;
+  response.write = (...facts: unknown[]): boolean => {
+    exchange.sentMs = systemFacilities.monotonicMs();
+    return Reflect.apply(own ?? Object.getPrototypeOf(response).write, response, facts);
+  };
+}
+
+/** A GET stream of events may well have an end while it still sends. */
+function isSending(exchange: Exchange): boolean {
+  return !!exchange.response && isEndless(exchange) && systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
 }
 
 /** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */

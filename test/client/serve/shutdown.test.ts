@@ -106,21 +106,43 @@ function sendEvents(response: Pick<ServerResponse, 'writeHead' | 'write' | 'end'
   response.once('close', () => clearInterval(timer));
 }
 
-test('a GET stream of events that is still sending may finish', async () => {
+test('a GET stream of events that is still sending may finish before the clean-up', async () => {
   const server = createServer((_, response) => sendEvents(response, 80)).listen(0);
-  const service = await serve(server, {});
-  const [events] = await Promise.all([(await fetch(urlOf(server))).text(), service.stop()]);
+  const close = vi.fn(() => response.writableEnded);
+  const service = await serve(server, { close });
+  const [[, response], answer] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
+  const [events] = await Promise.all([answer.text(), service.stop()]);
   expect(events).toMatch(/done\n\n$/);
+  expect(close).toHaveReturnedWith(true);
 });
 
-test('a stream that sends for ever is cut off at the end of the grace, and the hooks of Fastify still run', async () => {
-  const [app, closed, warnings] = [Fastify(), [] as string[], vi.spyOn(process, 'emitWarning').mockReturnValue()];
-  app.get('/', (_, reply) => sendEvents(reply.hijack().raw, Number.POSITIVE_INFINITY));
-  await app.addHook('onClose', async () => void closed.push('app')).listen({ port: 0, host: '127.0.0.1' });
-  const service = await serve(app, { graceMs: 3_500, close: () => closed.push('database') });
-  const events = (await fetch(urlOf(app.server))).text().catch(() => 'cut off');
-  await service.stop();
-  expect([await events, closed, warnings.mock.calls]).toEqual(['cut off', ['app', 'database'], []]);
+test('the clean-up of one of two names waits for a GET stream of events that is still sending', async () => {
+  const server = createServer((_, response) => sendEvents(response, 30)).listen(0);
+  const close = vi.fn(() => response.writableEnded);
+  const [old, kept] = [await serve(server, { close }, 'mailer'), await serve(server, {}, 'notify')];
+  const [[, response]] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
+  await old.stop();
+  expect(close).toHaveReturnedWith(true);
+  await kept.stop();
+});
+
+test('a stream that sends for ever uses the grace, but the hooks of Fastify and close do not wait for its end', async () => {
+  const [app, warnings] = [Fastify(), vi.spyOn(process, 'emitWarning').mockReturnValue()];
+  let stream: ServerResponse;
+  app.get('/', (_, reply) => {
+    stream = reply.hijack().raw;
+    sendEvents(stream, Number.POSITIVE_INFINITY);
+  });
+  await app.addHook('onClose', async () => void stream.write('app\n')).listen({ port: 0, host: '127.0.0.1' });
+  const service = await serve(app, { graceMs: 7_000, close: () => stream.write('database\n') });
+  const { body } = await fetch(urlOf(app.server));
+  let events = '';
+  const read = async () => {
+    for await (const chunk of body ?? []) events += Buffer.from(chunk);
+  };
+  await Promise.all([expect(read()).rejects.toThrow('terminated'), service.stop()]);
+  expect(events).toMatch(/app\n.*database\ndata: 1/s);
+  expect(warnings).not.toHaveBeenCalled();
 });
 
 const certificate = issueClientPortCertificate('s'.repeat(32), ['billing']);

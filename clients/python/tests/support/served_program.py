@@ -1,11 +1,12 @@
 """Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
 
-``/events`` sends one event and then waits for ever, ``/answer`` sends events for four seconds, ``/hang`` never responds, and
-``/`` returns the names of the headers.
+``/events`` sends one event and then waits for ever, ``/answer`` sends events for four seconds, and ``/ticker`` for ever.
+Their events say whether the program has cleaned up. ``/hang`` never responds, and ``/`` returns the names of the headers.
 """
 
 import asyncio
 import importlib
+import itertools
 import sys
 import threading
 import time
@@ -18,11 +19,17 @@ from wsgiref.simple_server import WSGIServer, make_server
 from chora_manifest_client import ManifestClient
 
 EVENT = b"data: 1\n\n"
-ANSWER = [*[EVENT] * 40, b"data: done\n\n"]
+cleaned_up = threading.Event()
 
 
-def answer() -> Iterator[bytes]:
-    for event in ANSWER:
+def events_of(path: str) -> Iterator[bytes]:
+    for _ in range(40) if path == "/answer" else itertools.count():
+        yield b"data: cleaned up\n\n" if cleaned_up.is_set() else EVENT
+    yield b"data: done\n\n"
+
+
+def answer(path: str) -> Iterator[bytes]:
+    for event in events_of(path):
         yield event
         time.sleep(0.1)
 
@@ -31,7 +38,7 @@ def wsgi(environ: Any, start_response: Any) -> Iterator[bytes]:
     environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
     if environ["PATH_INFO"] == "/answer":
         start_response("200 OK", [("Content-Type", "text/event-stream")])
-        yield from answer()
+        yield from answer("/answer")
         return
     if environ["PATH_INFO"] == "/events":
         start_response("200 OK", [("Content-Type", "text/event-stream")])
@@ -49,13 +56,13 @@ class Handler(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("content-length", 0)))
         if self.path == "/hang":
             threading.Event().wait()
-        if self.path == "/answer":
+        if self.path in ("/answer", "/ticker"):
             self.send_response(200)
             self.send_header("Content-Type", "text/event-stream")
             self.send_header("Connection", "close")
             self.end_headers()
             with suppress(BrokenPipeError):
-                for event in answer():
+                for event in answer(self.path):
                     self.wfile.write(event)
             return
         body = EVENT if self.path == "/events" else " ".join(self.headers).lower().encode()
@@ -76,13 +83,14 @@ async def asgi(scope: Any, receive: Any, send: Any) -> None:
         await receive()
         await asyncio.sleep(0.05)
         print("lifespan ended")
+        cleaned_up.set()
         await send({"type": "lifespan.shutdown.complete"})
         return
     if scope["type"] == "websocket":
         await send({"type": "websocket.accept"})
-    elif scope["path"] == "/answer":
+    elif scope["path"] in ("/answer", "/ticker"):
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
-        for event in ANSWER:
+        for event in events_of(scope["path"]):
             await send({"type": "http.response.body", "body": event, "more_body": True})
             await asyncio.sleep(0.1)
         await send({"type": "http.response.body"})
@@ -119,3 +127,4 @@ if __name__ == "__main__":
         "billing", "1.0.0", server_of(sys.argv[1]), grace=float(sys.argv[2]), metadata=place
     )
     print("returned")
+    cleaned_up.set()

@@ -5,12 +5,17 @@ from __future__ import annotations
 import enum
 import math
 import time
+from typing import Tuple
 
 #: A stream has this time to react to each step of the stop.
 REACTION_SECONDS = 1.0
 
 #: A stream of events that has sent nothing for this time is taken to wait for ever.
 _SILENT_SECONDS = 3.0
+
+#: A stream of events that still sends may need what the clean-up closes. But it may also never end, and a supervisor may not
+#: wait for the whole grace. So the clean-up waits for such streams only for this share of the grace.
+_SHARE_OF_SENDING_STREAMS = 1 / 5
 
 
 class Work(enum.Enum):
@@ -22,6 +27,33 @@ class Work(enum.Enum):
     FINITE_STREAM = enum.auto()
     #: A WebSocket, the events of a GET, or the body of a refused request. The stop ends it after all other work.
     ENDLESS_STREAM = enum.auto()
+    #: The events of a GET while they are still being sent. They may well have an end, so they can use the grace.
+    SENDING_STREAM = enum.auto()
+
+
+STREAMS = (Work.FINITE_STREAM, Work.ENDLESS_STREAM, Work.SENDING_STREAM)
+
+
+class Grace:
+    """The time that a stop may take."""
+
+    def __init__(self, seconds: float) -> None:
+        self.seconds = seconds
+        self._began_at = math.inf
+
+    def begin(self) -> None:
+        """Only the first call has an effect."""
+        self._began_at = min(self._began_at, time.monotonic())
+
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() - self._began_at >= self.seconds
+
+    @property
+    def awaited_work(self) -> Tuple[Work, ...]:
+        """The kinds of work for which the program's clean-up waits now."""
+        is_due = time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_SENDING_STREAMS
+        return (Work.REQUEST, Work.FINITE_STREAM) if is_due else (Work.REQUEST, Work.FINITE_STREAM, Work.SENDING_STREAM)
 
 
 class OpenWork:
@@ -37,9 +69,8 @@ class OpenWork:
 
     @property
     def present_work(self) -> Work:
-        """The events of a GET may well have an end while they are still being sent."""
         is_sending = self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
-        return Work.FINITE_STREAM if is_sending else self.work
+        return Work.SENDING_STREAM if is_sending else self.work
 
 
 def work_of(method: str, content_type: str) -> Work:

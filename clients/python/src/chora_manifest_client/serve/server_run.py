@@ -17,6 +17,7 @@ from ..exit_handlers import SIGNALS
 from ..registered import RegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
 from .moving import following_address
+from .open_work import Grace
 from .servers import Server, control_of
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -33,8 +34,8 @@ class ServerRun:
     ) -> None:
         self._registered = registered
         self._service = service
-        self._server = control_of(server, service.mark)
-        self._grace = grace
+        self._grace = Grace(grace)
+        self._server = control_of(server, service.mark, self._grace)
         self._stopped = threading.Event()
         self._pid = os.getpid()
         # A queue and not an event, because a signal handler may interrupt any line.
@@ -96,9 +97,10 @@ class ServerRun:
             if self._end_reasons.empty():
                 self._failure = error
         finally:
+            self._grace.begin()
             fork_safety.daemon_thread(self._enforce_grace, "manifest-serve-grace").start()
             if was_registered and not self._stopped.is_set():
-                self._server.arrivals.wait_for_quiet(self._grace, self._server.catch_up)
+                self._server.arrivals.wait_for_quiet(self._grace.seconds, self._server.catch_up)
             self._server.stop()
 
     def _wait_for_address(self) -> Optional[Tuple[str, str, int]]:
@@ -114,12 +116,12 @@ class ServerRun:
         return None
 
     def _enforce_grace(self) -> None:
-        if self._stopped.wait(self._grace):
+        if self._stopped.wait(self._grace.seconds):
             return
-        if self._server.cut_streams() and self._stopped.wait(max(self._grace, _CLEAN_UP_SECONDS)):
+        if self._server.cut_streams() and self._stopped.wait(max(self._grace.seconds, _CLEAN_UP_SECONDS)):
             return
         text = "service %r did not stop within %g s, so the process ends. If its requests need longer, raise grace"
-        _logger.error(text, self._service.name, self._grace)
+        _logger.error(text, self._service.name, self._grace.seconds)
         self._server.reset_at_exit()
         # Python cannot interrupt the thread of a request, and a normal exit would wait for that thread.
         os._exit(1)

@@ -6,6 +6,7 @@ import socketserver
 from typing import Protocol, Union
 
 from ..errors import ValidationError
+from .open_work import Grace
 from .socket_server_control import SocketServerControl
 from .uvicorn_control import UvicornControl
 
@@ -22,12 +23,12 @@ class UvicornServer(Protocol):
 Server = Union[socketserver.TCPServer, UvicornServer]
 
 
-def control_of(server: Server, mark: str) -> Union[UvicornControl, SocketServerControl]:
+def control_of(server: Server, mark: str, grace: Grace) -> Union[UvicornControl, SocketServerControl]:
     """Raises ``ValidationError`` for anything but a server, such as an application."""
     if isinstance(server, socketserver.TCPServer):
-        return SocketServerControl(server, mark)
+        return SocketServerControl(server, mark, grace)
     if hasattr(server, "handle_exit"):
-        return UvicornControl(server, mark)
+        return UvicornControl(server, mark, grace)
     raise ValidationError(
         "validation_error",
         "server must be a uvicorn.Server, a server of http.server, or the result of werkzeug.serving.make_server; "

@@ -15,7 +15,7 @@ from typing import Any, Callable, Dict, List
 from .arrivals import Arrivals
 from .cutting import reset, reset_at_close, shut_down
 from .handler_guard import Connection, guarded_handler
-from .open_work import REACTION_SECONDS, Work
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
 
 #: A request may be on its way over a connection that has been idle for less than this time.
 _IDLE_SECONDS = 0.5
@@ -25,8 +25,9 @@ _POLL_SECONDS = 0.02
 class SocketServerControl:
     """All public methods but ``run`` are called from other threads than that of the server."""
 
-    def __init__(self, server: socketserver.TCPServer, mark: str) -> None:
+    def __init__(self, server: socketserver.TCPServer, mark: str, grace: Grace) -> None:
         self._server: Any = server
+        self._grace = grace
         self.has_tls = isinstance(server.socket, ssl.SSLSocket)
         self.arrivals = Arrivals()
         self._connections: Dict[socket.socket, Connection] = {}
@@ -71,12 +72,12 @@ class SocketServerControl:
                 if (since := state.idle_since) is not None and time.monotonic() - since >= _IDLE_SECONDS:
                     shut_down(request, socket.SHUT_RD)
             # An open request may need a stream, so the streams end last.
-            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
+            if not self._open(*self._grace.awaited_work):
                 self._cut(self._open(Work.ENDLESS_STREAM))
 
     def cut_streams(self) -> bool:
         """Returns false, and does nothing, if streams are not what delays the stop."""
-        streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
+        streams = self._open(*STREAMS)
         if not streams or self._open(Work.REQUEST):
             return False
         self._cut(streams)
@@ -145,12 +146,23 @@ class SocketServerControl:
         self._server.shutdown_request(request)
 
     def _wait_for_handlers(self) -> None:
-        while self._open(Work.REQUEST, Work.FINITE_STREAM) and not self._is_cut:
+        # The program may have shut the server down itself.
+        self._grace.begin()
+        while self._open(*self._grace.awaited_work) and not self._is_cut:
             time.sleep(_POLL_SECONDS)
         until = time.monotonic() + REACTION_SECONDS
-        while self._connections and time.monotonic() < until:
+        while self._open(Work.REQUEST, Work.FINITE_STREAM, Work.ENDLESS_STREAM) and time.monotonic() < until:
             time.sleep(_POLL_SECONDS)
         self._cut(self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM))
+        if self._open(Work.SENDING_STREAM):
+            threading.Thread(target=self._finish_streams, name="manifest-serve-streams", daemon=False).start()
+
+    def _finish_streams(self) -> None:
+        """Keeps the process alive for the streams that still send, while the program goes on to its clean-up."""
+        while self._open(Work.SENDING_STREAM) and not self._grace.is_over:
+            time.sleep(_POLL_SECONDS)
+            self._cut(self._open(Work.ENDLESS_STREAM))
+        self._cut(self._open(*STREAMS))
 
     def _has_backlog(self) -> bool:
         # A failed server has closed its port already.

@@ -7,13 +7,13 @@ import functools
 import signal
 import threading
 from contextlib import suppress
-from typing import Any, Callable, List, Optional
+from typing import Any, Callable, List, Optional, Set
 
 from ..exit_handlers import PROPAGATION_SECONDS
 from .arrivals import Arrivals
 from .asgi_guard import AsgiGuard, Exchange
 from .cutting import reset_at_close
-from .open_work import REACTION_SECONDS, Work
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
 
 _POLL_SECONDS = 0.05
 
@@ -23,9 +23,10 @@ class UvicornControl:
 
     sees_requests = True
 
-    def __init__(self, server: Any, mark: str) -> None:
+    def __init__(self, server: Any, mark: str, grace: Grace) -> None:
         self._server = server
         self._mark = mark
+        self._grace = grace
         self.has_tls = bool(server.config.is_ssl)
         self.arrivals = Arrivals()
         self._handle_exit = server.handle_exit
@@ -79,20 +80,24 @@ class UvicornControl:
             self._ended.wait(PROPAGATION_SECONDS)
         self._server.should_exit = True
         # An open request may need a stream, as an MCP tool does, so the streams end last.
-        if not self._wait_for_only_endless_streams():
+        if not self._wait_for_awaited_work():
             return
         # sse-starlette wraps this method to end its streams, such as those of an MCP server.
         self._handle_exit(signal.SIGTERM, None)
-        if self._ended.wait(REACTION_SECONDS) or not self._wait_for_only_endless_streams():
-            return
-        streams = self._open(Work.ENDLESS_STREAM)
-        self._in_loop(lambda: self._cancel(streams))
-        if not self._ended.wait(REACTION_SECONDS):
-            self._in_loop(lambda: self._abandon(streams))
+        self._ended.wait(REACTION_SECONDS)
+        cancelled: Set[Exchange] = set()
+        while self._wait_for_awaited_work():
+            if streams := [each for each in self._open(Work.ENDLESS_STREAM) if each not in cancelled]:
+                cancelled.update(streams)
+                self._in_loop(functools.partial(self._cancel, streams))
+                if not self._ended.wait(REACTION_SECONDS):
+                    self._in_loop(functools.partial(self._abandon, streams))
+            elif self._open(Work.SENDING_STREAM) and Work.SENDING_STREAM not in self._grace.awaited_work:
+                self._in_loop(self._begin_clean_up)
 
     def cut_streams(self) -> bool:
         """Returns false, and does nothing, if streams are not what delays the stop."""
-        streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
+        streams = self._open(*STREAMS)
         return bool(streams) and not self._open(Work.REQUEST) and self._in_loop(lambda: self._abandon(streams))
 
     def reset_at_exit(self) -> None:
@@ -100,10 +105,10 @@ class UvicornControl:
         for transport in self._transports_of(self._open(*Work)):
             reset_at_close(transport.get_extra_info("socket"))
 
-    def _wait_for_only_endless_streams(self) -> bool:
+    def _wait_for_awaited_work(self) -> bool:
         """Returns false if the server has ended."""
         while not self._ended.wait(_POLL_SECONDS):
-            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
+            if not self._open(*self._grace.awaited_work):
                 return True
         return False
 
@@ -116,6 +121,13 @@ class UvicornControl:
         if not all(each.task.done() for each in self._abandoned):
             self._is_loop_stopped = True
             asyncio.get_running_loop().stop()
+
+    def _begin_clean_up(self) -> None:
+        """Uvicorn ends the lifespan only after its last connection. Then it awaits the end that begins here."""
+        lifespan = self._server.lifespan
+        if "shutdown" not in vars(lifespan) and self._server.server_state.connections:
+            ending = asyncio.ensure_future(lifespan.shutdown())
+            lifespan.shutdown = lambda: ending
 
     def _cancel(self, streams: List[Exchange]) -> None:
         """Uvicorn closes a WebSocket in its own protocol, and a refusal is complete without its body."""
