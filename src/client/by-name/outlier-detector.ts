@@ -10,6 +10,7 @@ import { isErrorStatus, isUnseen, isUnserved, type Outcome } from './outcomes.ts
 
 const windowSize = 5;
 const errorsOfOutlier = 3;
+const attemptsOfSteady = 3;
 
 /** An instance that has failed all its requests after this many early ends of a pause is really broken. */
 const maxEarlyEnds = 3;
@@ -22,6 +23,8 @@ export class RecentResponses {
   hasJustFailed = false;
   isOutlier = false;
   latest: Outcome | undefined;
+  /** How many attempts must be served before the instance counts as working again. */
+  untilSteady = 0;
   /** How often a pause has ended early since a request last worked. */
   earlyEnds = 0;
   /** The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs. */
@@ -49,6 +52,8 @@ export class OutlierDetector {
   /** How many of the siblings have a recent error, and how many are outliers. */
   #withErrors = 0;
   #outliers = 0;
+  /** How many of the siblings have served their last three attempts. */
+  #steady = 0;
   readonly #failingRequests = new FailingRequests();
   readonly #errorTest = new CusumTest();
   readonly #unservedTest = new CusumTest();
@@ -61,6 +66,7 @@ export class OutlierDetector {
     this.#withErrors = 0;
     this.#outliers = 0;
     for (const each of siblings) this.#count(each, 1);
+    this.#steady = siblings.filter(({ untilSteady }) => untilSteady === 0).length;
     this.#errorTest.update(siblings.map(({ ofErrors }) => ofErrors));
     this.#unservedTest.update(siblings.map(({ ofUnserved }) => ofUnserved));
     for (const each of this.#doubted.keys()) if (!this.#siblings.has(each)) this.#doubted.delete(each);
@@ -72,9 +78,10 @@ export class OutlierDetector {
    */
   note(instance: JudgedInstance, request: string, outcome: Outcome, nowMs: number): boolean {
     const { breaker, responses } = instance;
-    // An instance that is full answers 503 between its other responses, whereas a broken one answers nothing else.
-    if (outcome === 503 && isServed(responses.latest)) this.#endDoubtfulPauses();
+    // An instance that is full answers 503 between its other outcomes, whereas a broken one answers nothing else.
+    if (outcome === 503 && (responses.latest ?? 503) !== 503) this.#endDoubtfulPauses();
     responses.latest = outcome;
+    this.#noteSteadiness(responses, isServed(outcome));
     let isSuspect = false;
     if (isUnseen(outcome)) breaker.trip(nowMs);
     else if (isUnserved(outcome)) isSuspect = this.#noteUnserved(instance, nowMs);
@@ -86,10 +93,19 @@ export class OutlierDetector {
     return isSuspect;
   }
 
+  #noteSteadiness(responses: RecentResponses, hasServed: boolean): void {
+    const wasSteady = responses.untilSteady === 0;
+    if (wasSteady && hasServed) return;
+    responses.untilSteady = hasServed ? responses.untilSteady - 1 : attemptsOfSteady;
+    if (this.#siblings.has(responses)) this.#steady += Number(responses.untilSteady === 0) - Number(wasSteady);
+  }
+
   #noteUnserved({ breaker, responses }: JudgedInstance, nowMs: number): boolean {
     // The failures of a paused instance would raise the rate at which its siblings are judged.
     const isSuspect = !breaker.isTripped && this.#unservedTest.note(responses.ofUnserved, true);
-    breaker.failed(nowMs, responses.ofUnserved.isEnough);
+    // The rates lag behind a burst that all instances fail. Pausing them one by one would overload the last ones.
+    const mayPause = this.#steady > 0 || this.#siblings.size === 1;
+    breaker.failed(nowMs, responses.ofUnserved.isEnough, mayPause);
     return isSuspect;
   }
 
@@ -125,6 +141,7 @@ export class OutlierDetector {
       breaker.reset();
       if (responses.isOutlier) this.#outliers--;
       responses.isOutlier = false;
+      responses.hasJustFailed = false;
       responses.ofErrors.sum = 0;
       responses.ofUnserved.sum = 0;
     }

@@ -17,8 +17,8 @@ from .outlier_detector import OutlierDetector, RecentResponses
 from .reporter import Reporter
 from .target import Target
 
-#: An instance that has this many more calls in flight than another instance is skipped, because it may hang.
-_MAX_IN_FLIGHT_LEAD = 2
+#: An instance with this many calls in flight is skipped while another has fewer, because it may hang or be full.
+_BUSY_IN_FLIGHT = 2
 
 #: In a larger service, a substitute is chosen among this many random instances, so that a call takes constant time.
 _SAMPLE_SIZE = 16
@@ -103,7 +103,7 @@ class Balancer:
         in_turn = self.targets[self._rotation.choose(self._usual_records)["id"]]
         is_available = in_turn.breaker.is_available()
         # Usually the next instance in turn meets all preferences.
-        if is_available and in_turn.breaker.in_flight < _MAX_IN_FLIGHT_LEAD:
+        if is_available and in_turn.breaker.in_flight < _BUSY_IN_FLIGHT:
             return in_turn
         shortlist = self._shortlist(self._usual if is_available else self._candidates, _is_available, in_turn)
         best = _least_busy(self._in_own_zone(_preferred(shortlist, _is_available)))
@@ -184,7 +184,7 @@ def _least_busy(targets: Targets) -> Targets:
     # Comparing the calls of instances with different weights would give a canary more than its share.
     if len({each.record.get("weight") for each in targets}) != 1:
         return targets
-    limit = min(each.breaker.in_flight for each in _working(targets)) + _MAX_IN_FLIGHT_LEAD
+    limit = max(_BUSY_IN_FLIGHT, min(each.breaker.in_flight for each in _working(targets)) + 1)
     return [each for each in targets if each.breaker.in_flight < limit]
 
 

@@ -14,6 +14,7 @@ from .outcomes import ERROR_STATUSES, UNSEEN, UNSERVED, Outcome
 
 _WINDOW_SIZE = 5
 _ERRORS_OF_OUTLIER = 3
+_ATTEMPTS_OF_STEADY = 3
 
 #: An instance that has failed all its requests after this many early ends of a pause is really broken.
 _MAX_EARLY_ENDS = 3
@@ -30,6 +31,8 @@ class RecentResponses:
         self.has_just_failed = False
         self.is_outlier = False
         self.latest: Optional[Outcome] = None
+        #: How many attempts must be served before the instance counts as working again.
+        self.until_steady = 0
         #: How often a pause has ended early since a request last worked.
         self.early_ends = 0
         #: The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs.
@@ -45,6 +48,8 @@ class OutlierDetector:
         self._siblings: FrozenSet[RecentResponses] = frozenset()
         #: How many of the siblings have a recent error, and how many are outliers.
         self._with_errors = self._outliers = 0
+        #: How many of the siblings have served their last three attempts.
+        self._steady = 0
         self._failing_requests = FailingRequests()
         self._error_test, self._unserved_test = CusumTest(), CusumTest()
         #: The paused instances that accept connections. Bad requests may have caused their failures.
@@ -56,6 +61,7 @@ class OutlierDetector:
         self._with_errors = self._outliers = 0
         for each in siblings:
             self._count(each, 1)
+        self._steady = sum(not each.until_steady for each in siblings)
         self._error_test.update([each.of_errors for each in siblings])
         self._unserved_test.update([each.of_unserved for each in siblings])
         self._doubted = {each: breaker for each, breaker in self._doubted.items() if each in self._siblings}
@@ -68,12 +74,13 @@ class OutlierDetector:
         """
         # Usually an instance works as it did before.
         has_past = responses.of_errors.rate or responses.of_unserved.rate or self._failing_requests.failing_at
-        if outcome == 200 == responses.latest and not has_past:
+        if outcome == 200 == responses.latest and not (has_past or responses.until_steady):
             return False
-        # An instance that is full answers 503 between its other responses, whereas a broken one answers nothing else.
-        if outcome == 503 and isinstance(responses.latest, int) and responses.latest not in UNSERVED:
+        # An instance that is full answers 503 between its other outcomes, whereas a broken one answers nothing else.
+        if outcome == 503 and responses.latest not in (None, 503):
             self._end_doubtful_pauses()
         responses.latest = outcome
+        self._note_steadiness(responses, isinstance(outcome, int) and outcome not in UNSERVED)
         is_suspect = False
         if outcome in UNSEEN:
             breaker.trip()
@@ -88,10 +95,18 @@ class OutlierDetector:
             self._doubted.pop(responses, None)
         return is_suspect
 
+    def _note_steadiness(self, responses: RecentResponses, has_served: bool) -> None:
+        was_steady = not responses.until_steady
+        responses.until_steady = max(0, responses.until_steady - 1) if has_served else _ATTEMPTS_OF_STEADY
+        if responses in self._siblings:
+            self._steady += (not responses.until_steady) - was_steady
+
     def _note_unserved(self, breaker: CircuitBreaker, responses: RecentResponses) -> bool:
         # The failures of a paused instance would raise the rate at which its siblings are judged.
         is_suspect = not breaker.is_tripped and self._unserved_test.note(responses.of_unserved, True)
-        breaker.failed(responses.of_unserved.is_enough)
+        # The rates lag behind a burst that all instances fail. Pausing them one by one would overload the last ones.
+        may_pause = self._steady > 0 or len(self._siblings) == 1
+        breaker.failed(responses.of_unserved.is_enough, may_pause)
         return is_suspect
 
     def _note_served(self, breaker: CircuitBreaker, responses: RecentResponses, request: str, is_error: bool) -> bool:
@@ -130,7 +145,7 @@ class OutlierDetector:
             responses.early_ends += 1
             breaker.reset()
             self._outliers -= responses.is_outlier
-            responses.is_outlier = False
+            responses.is_outlier = responses.has_just_failed = False
             responses.of_errors.sum = responses.of_unserved.sum = 0
 
     def _count(self, responses: RecentResponses, sign: int) -> None:
