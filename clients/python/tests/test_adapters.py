@@ -65,9 +65,9 @@ class Instance(BaseHTTPRequestHandler):
         self.is_reused = True
         origin = f"http://{self.headers['host']}"
         locations = {"absolute": f"{origin}/{kind}/x", "relative": f"/{kind}/x", "away": f"{origin}/other/x"}
-        location = {**locations, "archive": "http://archive/x", "sibling": f"{origin}/second/x"}.get(path)
+        location = {**locations, "archive": "http://archive/x", "sibling": f"{origin}/second/x", "job": "x"}.get(path)
         statuses = {"sick": 503, "buggy": 500, "reused": REFUSAL_STATUS, "relaying": REFUSAL_STATUS}
-        self.send_response_only(307 if location else statuses.get(kind, 200))
+        self.send_response_only(202 if path == "job" else 307 if location else statuses.get(kind, 200))
         headers = {"Location": location or "", "Set-Cookie": "a=b; Path=/", "Mcp-Session-Id": kind, "Content-Length": "0"}
         headers[REFUSAL_HEADER] = self.headers.get(SERVICE_HEADER, "") if kind == "reused" else "mail"
         for header in {**headers, "Connection": "close" if self.close_connection else "keep-alive"}.items():
@@ -292,6 +292,20 @@ class Httpx(unittest.TestCase):
             self.assertEqual(self.call("second", "POST", f"http://billing/{path}", b"x"), [200] * 4)
             redirecting, reached = ([each.kind for each in self.seen[at::2]] for at in (0, 1))
             self.assertEqual((len(set(redirecting)), reached), (3, ["second"] * 4 if path == "sibling" else redirecting))
+
+    def test_the_location_of_an_accepted_request_is_polled_at_its_instance(self) -> None:
+        for kind in ("good", "second"):
+            self.register(kind)
+        self.assertEqual(self.send("GET", ["http://billing/job", *["http://billing/x"] * 3]), [202, 200, 200, 200])
+        self.assertEqual(len({each.kind for each in self.seen}), 1)
+
+    def test_a_redirect_reaches_a_sibling_outside_the_filter_with_its_credentials(self) -> None:
+        self.register("good")
+        self.client.register("billing", "2.0.0", {"REST": f"http://{self.host}/second"}, instance_id="second")
+        self.options["filters"] = {"billing": {"version": "^1"}}
+        self.assertEqual(self.send("POST", ["http://billing/sibling", "http://billing/x"], b"x", Authorization="t"), [200] * 2)
+        arrived = [(each.kind, each.headers["authorization"]) for each in self.seen]
+        self.assertEqual(arrived, [("good", "t"), ("second", "t"), ("good", "t")])
 
     def test_the_address_of_an_instance_reaches_that_instance(self) -> None:
         for kind in ("good", "second"):

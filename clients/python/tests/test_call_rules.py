@@ -1,10 +1,12 @@
 """``test/client-cases/calls.test.ts`` runs the same cases, so that both clients call by the same rules."""
 
+import asyncio
 import contextlib
 import gc
 import itertools
 import json
 import random
+import threading
 import unittest
 import weakref
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +18,7 @@ import support
 from support.forking import in_forked_child
 from support.healthy_traffic import Simulation
 
-from chora_manifest_client import CachedRegistry, ManifestClient, ServiceNotFoundError, ValidationError
+from chora_manifest_client import CachedRegistry, ManifestClient, ServiceNotFoundError, UnavailableError, ValidationError
 from chora_manifest_client.by_name.balancer import Balancer, Settings
 from chora_manifest_client.by_name.call import Call
 from chora_manifest_client.by_name.called_services import CalledServices
@@ -216,6 +218,80 @@ class Lookups(unittest.TestCase):
         self.assertEqual((first, sorted(others)), (True, [False, True]))
         for status, location, method in ((302, "/a b", "POST"), (303, "/c", "GET"), (303, "http://billing/a b", "GET")):
             self.assertCountEqual(reached(status, location, method, method), [False, True])
+
+    def redirect(self, target: Target, location: str, status: int = 303) -> str:
+        return self.services.named_location(target, target.host, f"{target.address}/", status, location)
+
+    def reached(self, url: str, *outcomes: Outcome) -> List[str]:
+        """Makes a call for each outcome, and returns the addresses of their first attempts."""
+        addresses = []
+        for outcome in outcomes:
+            call = self.call(url)
+            addresses.append(call.target.address)
+            call.end(outcome)
+        return addresses
+
+    def test_a_pause_ends_the_repetitions_of_a_redirect_but_not_the_call_that_follows_it(self) -> None:
+        target = self.begin().target
+        url = self.redirect(target, "/job")
+        self.assertEqual(self.reached(url, 200, 503, 503, 503, 503)[:4], [target.address] * 4)
+        self.assertTrue(target.breaker.is_tripped)
+        self.assertNotIn(target.address, self.reached(url, 200))
+        target.breaker.reset()
+        self.assertEqual(set(self.reached(url, *[200] * 4)), {"http://a2", "http://b2"})
+        target.breaker.trip()
+        self.assertEqual(self.reached(self.redirect(target, "/job"), 200), [target.address])
+
+    def test_the_location_of_an_accepted_request_changes_only_if_it_has_the_base_path(self) -> None:
+        plain, below = self.begin().target, self.add("shop", "http://h:1/api").target
+        for target, location in ((plain, "/jobs/7"), (plain, f"{plain.address}/jobs/7"), (below, "jobs/7"), (below, "/other")):
+            self.assertEqual(self.redirect(target, location, 202), location)
+        self.assertEqual(self.redirect(below, "/api/jobs/7", 202), "http://shop/jobs/7")
+
+    def test_an_instance_outside_the_filter_gets_only_its_own_links_and_a_refused_call_stays_within_the_filter(self) -> None:
+        self.client.register("billing", "1.0.0", {"REST": "http://h:1"}, instance_id="old")
+        self.assertEqual(self.reached("http://h:1/x", 200, 200), ["http://h:1"] * 2)
+        self.assertEqual(set(self.reached("http://billing/x", *[200] * 6)), {"http://a2", "http://b2"})
+        call = self.call("http://h:1/x")
+        self.assertTrue(call.repeats_after("connection"))
+        self.assertIn(call.target.address, ("http://a2", "http://b2"))
+
+    def test_only_the_own_service_redirects_to_an_instance_that_has_long_gone(self) -> None:
+        cache = CachedRegistry(self.client, cache_ttl=3_600, watch=False)
+        self.services = CalledServices(cache, "REST", None, None)
+        for at in (1, 2, 3):
+            self.client.register("shop", "1.0.0", {"REST": f"http://h.test:{at}"}, instance_id=str(at))
+        other, own = self.begin().target, self.call("http://shop/").target
+        self.client.deregister("shop", "1")
+        cache.clear()
+        cache.get_instances("shop")
+        self.assertEqual(self.redirect(other, "http://h.test:1/x"), "http://shop/x")
+        with mock.patch("chora_manifest_client.by_name.addresses._LATE_SECONDS", -1):
+            self.assertEqual(self.redirect(own, "http://h.test:1/x"), "http://shop/x")
+            self.assertEqual(self.redirect(other, "http://h.test:2/x"), "http://shop/x")
+            location = self.redirect(other, "http://h.test:1/x")
+        self.assertRaisesRegex(ServiceNotFoundError, "not the name", self.call, location)
+
+    def test_a_call_does_not_wait_for_the_end_of_a_read_that_hangs(self) -> None:
+        began, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+
+        def hanging(*_: Any) -> None:
+            began.set()
+            released.wait(60)
+            released.set()
+            raise UnavailableError("unavailable", "No member has responded.")
+
+        waits: Any = {"shop": self.services.resumes, "mail": lambda call: asyncio.run(self.services.resumes_async(call))}
+        for name, resumes in waits.items():
+            call = self.add(name, f"http://{name}:1")
+            self.assertFalse(call.repeats_after("connection"))
+            began.clear()
+            with mock.patch.object(self.services._cache, "_requested", hanging):
+                with mock.patch("chora_manifest_client.by_name.rereading._WAIT_SECONDS", 0.05):
+                    self.assertFalse(resumes(call))
+                self.assertTrue(began.wait(60))
+            self.assertFalse(released.is_set())
 
     def test_adapters_of_one_client_share_their_watch_and_their_pauses(self) -> None:
         def begin() -> Call:

@@ -28,6 +28,8 @@ export interface RequestFacts {
   readonly resource: string;
   /** The registered address of the instance that the URL means, as after a redirect. */
   readonly address?: string | undefined;
+  /** Has the instances that the caller's filter leaves out. Only `address` leads to one of them. */
+  readonly outsiders?: Balancer | undefined;
   readonly hasIdempotencyKey: boolean;
   /** This function exists for a body that can be read only once, and returns whether the reading has begun. */
   readonly isBodyUsed?: (() => boolean) | undefined;
@@ -43,6 +45,8 @@ export class BalancedCall {
   readonly #isSafe: boolean;
   /** The instance that the URL or the session means. Another instance would answer 404 for its results and sessions. */
   readonly #meant: Target | undefined;
+  /** The balancer of the meant instance, which must learn the outcome of an attempt there. */
+  readonly #balancerOfMeant: Balancer;
   #attempts: { readonly target: Target; readonly outcome: Outcome }[] = [];
   #target: Target;
   /** Whether the current attempt costs a retry of the budget if it fails. */
@@ -52,16 +56,19 @@ export class BalancedCall {
   #hasResumed = false;
 
   /** @throws RegistryError `service_not_found` if the service has no instance that can be called */
-  constructor(balancer: Balancer, { method, resource, address, hasIdempotencyKey, isBodyUsed, session }: RequestFacts) {
+  constructor(balancer: Balancer, facts: RequestFacts) {
+    const { method, resource, address, outsiders, hasIdempotencyKey, isBodyUsed, session } = facts;
     this.#request = `${method} ${resource}`;
     const addressed = address === undefined ? undefined : balancer.listedAt(address);
-    const meant = addressed ?? (session === null ? undefined : balancer.ownerOf(session));
+    const outsider = address === undefined || addressed ? undefined : outsiders?.listedAt(address);
+    const meant = addressed ?? outsider ?? (session === null ? undefined : balancer.ownerOf(session));
     const target = meant ?? balancer.choose();
     if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;
     this.#isSafe = isSafe(method, hasIdempotencyKey);
     this.#meant = meant;
+    this.#balancerOfMeant = (outsider && outsiders) ?? balancer;
     this.#target = target;
     target.breaker.inFlight++;
   }
@@ -164,7 +171,8 @@ export class BalancedCall {
     const { budget } = this.#balancer;
     this.#target.breaker.inFlight--;
     if (outcome === 'cancelled') return;
-    this.#balancer.note(this.#target, this.#request, outcome);
+    const balancer = this.#target === this.#meant ? this.#balancerOfMeant : this.#balancer;
+    balancer.note(this.#target, this.#request, outcome);
     // Only a retry that fails is paid for. Otherwise the crash of an instance with many open calls would use up the budget.
     if (isUnserved(outcome) && this.#isOnBudget) budget.take();
     else if (typeof outcome === 'number' && !isUnserved(outcome)) budget.succeeded();

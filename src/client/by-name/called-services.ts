@@ -5,7 +5,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { queryCopy } from '../calls/arguments.ts';
-import { onAbort } from '../calls/ending.ts';
+import { Ending, onAbort } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { warnFirst } from '../calls/warnings.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
@@ -18,8 +18,9 @@ import {
   servicesInView,
 } from './followed-services.ts';
 import { reporterOf, reportingClients } from './reporting-client.ts';
-import { Rereading } from './rereading.ts';
-import { KnownAddresses, type Link, resolveLink } from './service-urls.ts';
+import { Rereading, readMs } from './rereading.ts';
+import { ReturnedRedirects } from './returned-redirects.ts';
+import { isAddress, KnownAddresses, type Link, resolveLink } from './service-urls.ts';
 
 /** The pauses and sessions of at least half of this many services are remembered. */
 const maxBalancers = 2_000;
@@ -34,21 +35,27 @@ export interface Preferences {
   readonly reportAs: string | false | undefined;
 }
 
+type Signal = AbortSignal | null | undefined;
+
 /** One service with one filter. */
 export class CalledService {
   readonly balancer: Balancer;
+  readonly redirects: ReturnedRedirects;
   readonly #source: InstanceSource;
   readonly #selection: Selection;
   readonly #rereading = new Rereading();
+  #outsiders: Balancer | undefined;
+  #firstUnfilteredRead: Promise<void> | undefined;
 
   constructor(source: InstanceSource, selection: Selection, settings: BalancerSettings) {
     this.balancer = new Balancer(selection.name, settings);
+    this.redirects = new ReturnedRedirects(this.balancer);
     this.#source = source;
     this.#selection = selection;
   }
 
   /** Gives the balancer the current instances. Returns a promise only while the first instances are awaited. */
-  update(signal: AbortSignal | null | undefined): Promise<void> | undefined {
+  update(signal: Signal): Promise<void> | undefined {
     const found = this.#source.instancesOf(this.#selection, signal);
     if ('then' in found) return found.then((records) => this.#take(records));
     this.#take(found);
@@ -56,16 +63,41 @@ export class CalledService {
   }
 
   /** Gives the balancer the instances that the registry lists now, if it may ask. The signal ends only the wait. */
-  async readAgain(signal: AbortSignal | null | undefined): Promise<void> {
+  async readAgain(signal: Signal): Promise<void> {
     const view = this.#source.viewOf(this.#selection);
     if (!view) return;
-    let release = () => {};
-    const records = await new Promise<readonly InstanceRecord[] | undefined>((resolve) => {
-      release = onAbort(signal ?? undefined, () => resolve(undefined));
-      void this.#rereading.read(view, this.#selection.name).then(resolve);
-    });
-    release();
+    const records = await unlessAborted(this.#rereading.read(view, this.#selection.name), signal);
     if (records) this.balancer.update(records);
+  }
+
+  /** Lets the client follow the service without the filter too. Only the first calls wait, in case the registry is down. */
+  async followUnfiltered(signal: Signal): Promise<void> {
+    const read = this.#readUnfiltered();
+    this.#firstUnfilteredRead ??= read;
+    await unlessAborted(this.#firstUnfilteredRead, signal);
+  }
+
+  /** Returns the instances that the client knows outside the filter, unless an instance within it has the address. */
+  outsidersFor(address: string): Balancer | undefined {
+    const { name, settings, targets } = this.balancer;
+    const own = new Set([...targets.values()].map((target) => target.address));
+    if (own.has(address)) return undefined;
+    const isOutside = (record: InstanceRecord) =>
+      record.name === name && !own.has(record.interfaces[settings.interface] ?? '');
+    this.#outsiders ??= new Balancer(name, { ...settings, onMixedEnvironments: undefined });
+    this.#outsiders.update(this.#source.all().filter(isOutside));
+    return this.#outsiders;
+  }
+
+  async #readUnfiltered(): Promise<void> {
+    const limit = new Ending([], readMs);
+    try {
+      await this.#source.instancesOf(unfiltered(this.#selection.name), limit.signal);
+    } catch {
+      // The call goes on with the instances that are known.
+    } finally {
+      limit.release();
+    }
   }
 
   #take(viewed: readonly InstanceRecord[]): void {
@@ -115,7 +147,7 @@ export class CalledServices {
     const filtered = this.#filtered.get(name);
     let service = services.get(filtered?.key ?? name);
     if (!service) {
-      const selection = filtered ?? { name, filter: {}, key: name };
+      const selection = filtered ?? unfiltered(name);
       service = new CalledService(this.#instances, selection, settings);
       services.set(selection.key, service);
     }
@@ -126,10 +158,46 @@ export class CalledServices {
    * Finds the instance that has the address of a URL, or that had it last.
    * @throws RegistryError `invalid_parameter` if several services have the address
    */
-  linkOf(url: URL): Link | undefined {
-    const { settings, addresses } = this.#group;
-    return resolveLink(url, this.#instances.all(), settings.interface) ?? addresses.resolve(url);
+  async linkOf(url: URL, signal: Signal): Promise<Link | undefined> {
+    return (await this.#listedLink(url, [...this.#filtered.keys()], signal)) ?? this.#group.addresses.resolve(url);
   }
+
+  /**
+   * Finds the instance that a redirect means. Without one, the redirect goes to its address, as with the ordinary `fetch`.
+   * That includes an address that several services have.
+   */
+  async linkOfRedirect(location: URL, from: URL, signal: Signal): Promise<Link | undefined> {
+    if (!isAddress(location)) return undefined;
+    try {
+      const listed = await this.#listedLink(location, this.#filtered.has(from.host) ? [from.host] : [], signal);
+      const link = listed ?? this.#group.addresses.resolve(location);
+      // Any service may have taken over the address of an instance that has gone.
+      return listed || link?.url.host === from.host ? link : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** @param filtered the services whose filters may hide the instance */
+  async #listedLink(url: URL, filtered: readonly string[], signal: Signal): Promise<Link | undefined> {
+    const find = () => resolveLink(url, this.#instances.all(), this.#group.settings.interface);
+    const link = find();
+    if (link || filtered.length === 0) return link;
+    await Promise.all(filtered.map((name) => this.named(name).followUnfiltered(signal)));
+    return find();
+  }
+}
+
+function unfiltered(name: string): Selection {
+  return { name, filter: {}, key: name };
+}
+
+/** The signal ends only the wait, and the result is then `undefined`. The work must never reject. */
+function unlessAborted<T>(work: Promise<T>, signal: Signal): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const release = onAbort(signal ?? undefined, () => resolve(undefined));
+    void work.then(resolve).finally(release);
+  });
 }
 
 function newGroup(source: object, { interface: type, zone, reportAs }: Preferences): Group {

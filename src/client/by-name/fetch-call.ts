@@ -6,20 +6,30 @@ import { BalancedCall } from './call.ts';
 import type { CalledService } from './called-services.ts';
 import { directDispatcher } from './dispatchers.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
-import { type Hop, isFollowing, rewriteLocation } from './fetch-redirects.ts';
+import { type Hop, isFollowing, isRedirected, rewriteLocation } from './fetch-redirects.ts';
 import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
 import { isShortage, isUnseen, type Outcome } from './outcomes.ts';
 import { explainShortage } from './shortages.ts';
 import { StreamedBody } from './streamed-body.ts';
 
-export async function callService(service: CalledService, hop: Hop, send: Send, limitMs: number): Promise<Response> {
-  const { url: named, init } = hop;
+export function callService(service: CalledService, hop: Hop, send: Send, limitMs: number): Promise<Response> {
+  const { method } = hop.init;
+  const redirect = hop.address === undefined ? service.redirects.take(hop.url, method) : undefined;
+  if (!redirect) return sendAttempts(service, hop, send, limitMs);
+  return sendAttempts(service, { ...hop, address: redirect.address }, send, limitMs).finally(() =>
+    service.redirects.release(redirect, method),
+  );
+}
+
+async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitMs: number): Promise<Response> {
+  const { url: named, init, address } = hop;
   const headers = init.headers instanceof Headers || !init.headers ? init.headers : new Headers(init.headers);
   // A service without instances leaves the stream untouched.
   let stream: StreamedBody | undefined;
+  const facts = factsOf(named, init, headers, isStream(init.body) ? () => !!stream?.isUsed() : undefined);
   const call = new BalancedCall(
     service.balancer,
-    factsOf(named, hop.address, init, headers, isStream(init.body) ? () => !!stream?.isUsed() : undefined),
+    address === undefined ? facts : { ...facts, address, outsiders: service.outsidersFor(address) },
   );
   const repeatsAfter = (outcome: Outcome, session?: string | null): boolean => {
     if (!isUnseen(outcome)) stream?.markUsed();
@@ -51,13 +61,20 @@ export async function callService(service: CalledService, hop: Hop, send: Send, 
     }
     const isRefused = response.status === refusalStatus && response.headers.get(refusalHeader) === markFor(target);
     if (!isRefused && !repeatsAfter(response.status, response.headers.get('mcp-session-id'))) {
-      rewriteLocation(response, named, url, target);
+      nameLocation(service, response, hop, url, target);
       return response;
     }
     response.body?.cancel().catch(() => {});
     if (!isRefused || (await continuesAfter('misdirected'))) continue;
     throw failure(networkError(`${new URL(url).host} no longer serves ${target.mark}.`, 'ECONNREFUSED'), init, stream);
   }
+}
+
+function nameLocation(service: CalledService, response: Response, hop: Hop, requested: string, target: Target): void {
+  const renamed = rewriteLocation(response, hop.url, requested, target);
+  // A created resource belongs to the whole service.
+  if (renamed && response.status !== 201 && !isRedirected(response, hop.init))
+    service.redirects.note(renamed, target.address, response.status);
 }
 
 async function resumes(call: BalancedCall, service: CalledService, signal: RequestInit['signal']): Promise<boolean> {

@@ -24,23 +24,29 @@ export interface Hop {
 const locations = new WeakMap<Response, { readonly url: URL; readonly link: Link | undefined }>();
 
 /**
- * Makes a `Location` absolute, so that it leads to the instance that it means. A relative one stays if it has the same
- * path for the service, so that a gateway can pass it on.
+ * Makes a `Location` below the instance's address a URL of the service, and any other one absolute. A relative one stays
+ * if it means the same for the service, so that a gateway can pass it on.
  * @param named the URL of the call
  * @param requested the URL at the instance
+ * @returns the new URL, if the name of the service has replaced the address
  */
-export function rewriteLocation(response: Response, named: URL, requested: string, { record, address }: Target): void {
+export function rewriteLocation(
+  response: Response,
+  named: URL,
+  requested: string,
+  { record, address }: Target,
+): URL | undefined {
   const { status } = response;
   const location = status === 201 || (status >= 300 && status < 400) ? parseLocation(response, requested) : undefined;
-  if (!location) return;
+  if (!location) return undefined;
   const url = toServiceUrl(location, record.name, address);
   locations.set(response, { url: location, link: url && { url, address } });
-  const forService = parseLocation(response, named.href)?.href;
-  if (forService === location.href || forService === url?.href) return;
+  const { href } = url ?? location;
+  if (href === parseLocation(response, named.href)?.href) return undefined;
   const headers = new Headers(response.headers);
-  // The program may hand the URL of a created resource to another client, which knows only the name.
-  headers.set('location', (status === 201 && url ? url : location).href);
+  headers.set('location', href);
   override(response, 'headers', headers);
+  return url;
 }
 
 /** Whether the response is a redirect that the caller does not get. */
@@ -54,14 +60,14 @@ export function isFollowing({ method = 'GET', headers, body }: RequestInit): boo
   return isSafe(method.toUpperCase(), Boolean(new Headers(headers).get('idempotency-key'))) && !isStream(body);
 }
 
-/**
- * Follows a response for which `isRedirected` holds, and returns the last response.
- * @param linkOf finds the instance that has an address
- */
+/** Finds the instance that a redirect means, if the response to `from` leads to its address. */
+type FindLink = (location: URL, from: URL) => Promise<Link | undefined>;
+
+/** Follows a response for which `isRedirected` holds, and returns the last response. */
 export async function followRedirects(
   first: Response,
   start: Hop,
-  linkOf: (url: URL) => Link | undefined,
+  linkOf: FindLink,
   send: (hop: Hop) => Promise<Response>,
 ): Promise<Response> {
   let response = first;
@@ -70,19 +76,19 @@ export async function followRedirects(
     response.body?.cancel().catch(() => {});
     if (hop.init.redirect === 'error') throw networkError('unexpected redirect');
     if (count === maxRedirects) throw networkError('redirect count exceeded');
-    hop = nextHop(response, hop, linkOf);
+    hop = await nextHop(response, hop, linkOf);
     response = await send(hop);
   }
   override(response, 'redirected', true);
   return response;
 }
 
-function nextHop(response: Response, { url: from, init }: Hop, linkOf: (url: URL) => Link | undefined): Hop {
+async function nextHop(response: Response, { url: from, init }: Hop, linkOf: FindLink): Promise<Hop> {
   const known = locations.get(response);
   const location = known?.url ?? parseLocation(response, from.href);
   if (!location || !/^https?:$/.test(location.protocol))
     throw networkError('The Location of a redirect is no HTTP URL.');
-  const link = known?.link ?? linkOf(location);
+  const link = known?.link ?? (await linkOf(location, from));
   const url = link?.url ?? location;
   // The origin of a service includes that of the instance that has answered.
   const isSameOrigin = url.origin === from.origin || response.url.startsWith(`${location.origin}/`);

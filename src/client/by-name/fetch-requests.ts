@@ -17,7 +17,6 @@ const mistakeCodes = /^UND_ERR_(?:INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_M
 
 export function factsOf(
   url: URL,
-  address: string | undefined,
   { method = 'GET' }: RequestInit,
   headers: Headers | undefined,
   isBodyUsed: RequestFacts['isBodyUsed'],
@@ -26,7 +25,6 @@ export function factsOf(
     method: method.toUpperCase(),
     hasIdempotencyKey: Boolean(headers?.get('idempotency-key')),
     resource: url.pathname + url.search,
-    address,
     isBodyUsed,
     session: headers?.get('mcp-session-id') ?? null,
   };

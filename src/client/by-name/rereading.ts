@@ -2,8 +2,8 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 
-/** A call that is about to fail waits at most this long for the registry. */
-const readMs = 3_000;
+/** A call that can do without a read waits at most this long for the registry. */
+export const readMs = 3_000;
 
 /** The pauses after a read without news, and after one that has failed. They keep an outage from slowing many calls. */
 const quietMs = 10_000;

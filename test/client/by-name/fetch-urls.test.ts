@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
 import { servedAsKey, serviceHeader } from '../../../src/model/served-as.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
@@ -55,14 +56,14 @@ test('a call follows at most 20 redirects', async () => {
   expect(seen).toHaveLength(21);
 });
 
-test('a returned redirect leads to its instance, and the Location of a created resource to the service', async () => {
+test('a returned Location has the name of the service if it lies below the address of the instance', async () => {
   const { call, origin } = await belowBasePath();
   const locations = [
     await call(via('/base/7?x#y', 201), post),
     await call(via(`${origin}/base`, 307), post),
     await call(via('/basement'), { redirect: 'manual' }),
   ].map((response) => response.clone().headers.get('location'));
-  expect(locations).toEqual(['http://billing/7?x#y', `${origin}/base`, `${origin}/basement`]);
+  expect(locations).toEqual(['http://billing/7?x#y', 'http://billing/', `${origin}/basement`]);
 });
 
 test('a relative Location stays as it is if it means the same for the service, so that a gateway can pass it on', async () => {
@@ -138,6 +139,86 @@ test('a link to an instance that refuses connections or has gone continues by na
   await client.deregister({ name: 'billing', id: 'first' });
   await vi.waitFor(() => expect(follow.mock.results[0]?.value.size).toBe(1), patienceMs);
   expect(await textOf(other(link, post))).toBe('second');
+});
+
+/** Two instances answer a POST with a redirect to their own address, and other requests with their id. */
+async function reports() {
+  const { client, add } = await billing('closed');
+  const statuses: Record<string, number> = {};
+  for (const id of ['a', 'b'])
+    await add(
+      id,
+      (response, { method, headers }) =>
+        response
+          .writeHead(method === 'POST' ? 303 : (statuses[id] ?? 200), { location: `http://${headers.host}/home`, id })
+          .end(id),
+      { name: 'reports' },
+    );
+  const call = fetchByName(client);
+  const { headers } = await call('http://reports/', post);
+  const follow = () => textOf(call(headers.get('location') ?? ''));
+  const reached = async () => new Set([await follow(), await follow(), await follow(), await follow()]);
+  return { statuses, id: headers.get('id') ?? '', follow, reached };
+}
+
+test('a returned redirect reaches its instance for a minute, but calls at the same time are balanced', async () => {
+  const { id, follow, reached } = await reports();
+  expect(await reached()).toEqual(new Set(id));
+  expect(new Set(await Promise.all([follow(), follow(), follow()])).size).toBe(2);
+  const later = vi.spyOn(systemFacilities, 'monotonicMs').mockReturnValue(systemFacilities.monotonicMs() + 60_000);
+  onTestFinished(() => later.mockRestore());
+  expect((await reached()).size).toBe(2);
+});
+
+test('a pause ends the repetitions of a returned redirect', async () => {
+  const { statuses, id, follow, reached } = await reports();
+  statuses[id] = 503;
+  expect([await follow(), await follow(), await follow()]).toEqual([id, id, id]);
+  expect(await reached()).not.toContain(id);
+});
+
+test('a redirect to the address of an instance that has gone continues by name only within its service', async () => {
+  const { client, call, add } = await billing(redirecting);
+  const taken = await listening((response) => response.end('new owner'));
+  const gone = await listening('closed');
+  await add('old', 'closed', { name: 'archive', interfaces: { REST: taken } });
+  await add('old', 'closed', { interfaces: { REST: gone } });
+  const follow = vi.spyOn(client, 'follow');
+  for (const name of ['archive', 'billing']) await textOf(call(`http://${name}/`));
+  await add('kept', (response) => response.end('archive'), { name: 'archive' });
+  for (const name of ['archive', 'billing']) await client.deregister({ name, id: 'old' });
+  const ids = () => follow.mock.results.flatMap(({ value }) => value.all().map(({ id }: { id: string }) => id));
+  await vi.waitFor(() => expect(ids()).not.toContain('old'), patienceMs);
+  expect(await textOf(call(via(`${taken}/x`)))).toBe('new owner');
+  expect(await textOf(call(via(`${gone}/x`)))).toMatch(/^\/x /);
+});
+
+test.each([
+  ['only this caller', false],
+  ['another caller too', true],
+])('a redirect reaches a sibling outside the filter if %s calls the service', async (_title, isShared) => {
+  const { client, add } = await billing(redirecting);
+  const sibling = await listening((response, { headers }) => response.end(`sibling with ${headers.authorization}`));
+  const dead = await listening('closed');
+  for (const [id, REST] of Object.entries({ sibling, dead }))
+    await add(id, 'closed', { version: '2.0.0', interfaces: { REST } });
+  if (isShared) await textOf(fetchByName(client)('http://billing/'));
+  const call = fetchByName(client, { filters: { billing: { version: '^1' } } });
+  expect(await textOf(call(via(`${sibling}/x`), { headers: { authorization: 'key' } }))).toBe('sibling with key');
+  expect(await textOf(call(`${sibling}/x`))).toBe('sibling with undefined');
+  for (const url of [via(`${dead}/x`), 'http://billing/x', 'http://billing/x'])
+    expect(await textOf(call(url))).toMatch(/^\/x /);
+});
+
+test("a filtered caller's redirect to another host works while the registry does not answer", async () => {
+  const { client } = await billing(redirecting);
+  const call = fetchByName(client, { filters: { billing: { version: '^1' } } });
+  await textOf(call('http://billing/'));
+  vi.spyOn(client.calls, 'watch').mockImplementation(async function* () {
+    yield await new Promise<never>(() => {});
+  });
+  const outside = await listening((response) => response.end('outside'));
+  for (let count = 0; count < 2; count++) expect(await textOf(call(via(outside)))).toBe('outside');
 });
 
 test('encoded dots stay below the base path', async () => {

@@ -128,7 +128,8 @@ class ServiceMiddleware:
             if call.target.mark:
                 headers.popall(SERVICE_HEADER, None)
         if has_location(response.status) and "location" in response.headers:
-            location = self._services.named_location(target, host, str(url), response.status, response.headers["location"])
+            location = response.headers["location"]
+            location = await self._services.named_location_async(target, host, str(url), response.status, location)
             _set_location(response, location)
         return response
 

@@ -29,13 +29,14 @@ async def sender(
     ca_file: Optional[str] = None,
     server_name: Optional[str] = None,
     proxy: Optional[str] = None,
+    filters: Any = None,
 ) -> AsyncIterator[Send]:
     """Without a registry, the calls are direct. Without threads, a synchronous library blocks the event loop."""
     module, adapter = importlib.import_module(library.removesuffix("-async")), adapter_of(library)
     context = _tls_context(ca_file)
     if library == "aiohttp":
         limits = module.ClientTimeout(sock_connect=timeout, sock_read=timeout)
-        middlewares = [adapter.ServiceMiddleware(registry)] if registry else []
+        middlewares = [adapter.ServiceMiddleware(registry, filters=filters)] if registry else []
         async with module.ClientSession(middlewares=middlewares, timeout=limits, trust_env=trust_env) as http:
             request = functools.partial(http.request, ssl=context, server_hostname=server_name, proxy=proxy)
             yield functools.partial(_with_aiohttp, request)
@@ -44,7 +45,7 @@ async def sender(
         with module.Session() as http:
             http.trust_env = trust_env
             if registry:
-                http.mount("http://", adapter.ServiceAdapter(registry))
+                http.mount("http://", adapter.ServiceAdapter(registry, filters=filters))
             if server_name:
                 http.adapters["http://"].init_poolmanager(100, 10, server_hostname=server_name)
             proxies = {"http": proxy} if proxy else None
@@ -55,11 +56,12 @@ async def sender(
     extensions = {"sni_hostname": server_name} if server_name else None
     if library.endswith("-async"):
         inner = module.AsyncHTTPTransport(verify=context, proxy=proxy)
-        transport = registry and adapter.AsyncServiceTransport(registry, transport=inner)
+        transport = registry and adapter.AsyncServiceTransport(registry, filters=filters, transport=inner)
         async with module.AsyncClient(transport=transport, **options) as http:
             yield functools.partial(_with_async_httpx, functools.partial(http.request, extensions=extensions))
     else:
-        transport = registry and adapter.ServiceTransport(registry, transport=module.HTTPTransport(verify=context, proxy=proxy))
+        inner = module.HTTPTransport(verify=context, proxy=proxy)
+        transport = registry and adapter.ServiceTransport(registry, filters=filters, transport=inner)
         with module.Client(transport=transport, **options) as http:
             yield functools.partial(_blocking, functools.partial(http.request, extensions=extensions), "content", threads)
 

@@ -130,6 +130,9 @@ class Balancer:
         listed = self.targets.get(target.record["id"])
         return listed is not None and listed.breaker is target.breaker
 
+    def has(self, address: str) -> bool:
+        return any(each.address == address for each in self.targets.values())
+
     def owner_of(self, session: str) -> Optional[Target]:
         """Returns the instance that has issued a session, even if it drains."""
         return self.targets.get(self._sessions.get(session) or "")

@@ -42,6 +42,7 @@ class Call:
         has_idempotency_key: bool,
         session: Optional[str],
         address: Optional[str] = None,
+        outsiders: Optional[Balancer] = None,
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
@@ -49,10 +50,12 @@ class Call:
             query: the query without its question mark.
             session: the value of the header ``Mcp-Session-Id``.
             address: the registered address of the instance that the URL means, as after a redirect.
+            outsiders: has the instance at ``address`` if the caller's filter leaves that instance out.
         """
         self._request = f"{method} {path}?{query}"
         with balancer.lock:
-            meant = (balancer.listed_at(address) if address else None) or (balancer.owner_of(session) if session else None)
+            addressed = (outsiders or balancer).listed_at(address) if address else None
+            meant = addressed or (balancer.owner_of(session) if session else None)
             target = meant or balancer.choose()
             if target is None:
                 raise _no_instance(balancer)
@@ -66,6 +69,8 @@ class Call:
         self._is_safe = method in _SAFE_METHODS or has_idempotency_key
         #: The instance that the URL or the session means. Another instance would answer 404 for its results and sessions.
         self._meant = meant
+        #: This is set if the meant instance belongs to that balancer, which must then learn the outcome of an attempt there.
+        self._outsiders = outsiders if addressed else None
         self._is_open = True
 
     def repeats_after(self, outcome: Outcome, session: Optional[str] = None) -> bool:
@@ -120,7 +125,11 @@ class Call:
             self.target.breaker.in_flight -= 1
             if outcome == "cancelled":
                 return
-            balancer.note(self.target, self._request, outcome)
+            if self._outsiders and self.target is self._meant:
+                with self._outsiders.lock:
+                    self._outsiders.note(self.target, self._request, outcome)
+            else:
+                balancer.note(self.target, self._request, outcome)
             if outcome not in _REPEATABLE:
                 balancer.budget.succeeded()
                 if session:

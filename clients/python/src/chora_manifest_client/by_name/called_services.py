@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import contextlib
-import functools
 import os
-from typing import Any, Mapping, NoReturn, Optional, Sequence, Type, Union
+from typing import Any, Iterable, List, Mapping, NoReturn, Optional, Sequence, Type, Union
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from .. import arguments, fork_safety
-from ..cached_registry import CachedRegistry
+from ..cached_registry import CachedRegistry, _Question
 from ..client import ManifestClient
 from ..errors import ManifestError, ServiceNotFoundError, ValidationError
 from ..filters import InstanceFilters
 from ..suggestions import question_for
+from ..viewed_service import Records
 from .addresses import Link
+from .balancer import Balancer
 from .call import Call
 from .paths import resolve_dots
-from .redirects import note_redirect, redirected_address
+from .redirects import end_redirect, followed_redirect, note_redirect
 from .shared import CalledService, cache_of, group_of
 from .target import Target, normalize_origin
 from .witness import ReportAs, reporter_of
@@ -60,6 +60,8 @@ class CalledServices:
         path, link = resolve_dots(path), None
         service = self._current(scheme, authority)
         if service is None or not service.balancer.targets:
+            for each in self._unread(() if service else self._filtered):
+                each.rereading.read(self._cache)
             link = self._find_link(scheme, authority, path, query)
             service = self._current("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
@@ -72,10 +74,12 @@ class CalledServices:
         path, link = resolve_dots(path), None
         service = await self._current_async(scheme, authority)
         if service is None or not service.balancer.targets:
+            for each in self._unread(() if service else self._filtered):
+                await each.rereading.read_async(self._cache)
             link = self._find_link(scheme, authority, path, query)
             service = await self._current_async("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
-                await self._read_again_async(service)
+                await service.rereading.read_async(self._cache)
         return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
     def resumes(self, call: Call) -> bool:
@@ -88,7 +92,7 @@ class CalledServices:
     async def resumes_async(self, call: Call) -> bool:
         if not call.may_resume:
             return False
-        await self._read_again_async(self._named(call.target.record["name"]))
+        await self._named(call.target.record["name"]).rereading.read_async(self._cache)
         return call.resumes()
 
     def named_location(self, target: Target, host: str, requested: str, status: int, location: str) -> str:
@@ -101,6 +105,16 @@ class CalledServices:
             host: the header ``Host`` of the attempt, from which a server builds its own URLs.
             requested: the URL of the attempt.
         """
+        for each in self._unread_for_location(target, location):
+            each.rereading.read(self._cache)
+        return self._named_location(target, host, requested, status, location)
+
+    async def named_location_async(self, target: Target, host: str, requested: str, status: int, location: str) -> str:
+        for each in self._unread_for_location(target, location):
+            await each.rereading.read_async(self._cache)
+        return self._named_location(target, host, requested, status, location)
+
+    def _named_location(self, target: Target, host: str, requested: str, status: int, location: str) -> str:
         try:
             found = urlsplit(urljoin(requested, location))
         except ValueError:
@@ -111,12 +125,15 @@ class CalledServices:
         link = Link(target, *named) if named else None
         if link is None and _parse_name(found.scheme, found.netloc) is None:
             links = self._find_links(found.scheme, found.netloc, path, found.query)
-            link = links[0] if len(links) == 1 else None
+            link = links[0] if len(links) == 1 and self._is_meant(links[0].target, target) else None
         if link is None:
-            return found.geturl()
+            return location if status == 202 else found.geturl()
         # A server that was called with another ``Host`` may mean the whole service by that host.
         if origin == normalize_origin(link.target.scheme, link.target.authority):
             note_redirect(link, status)
+        # No library follows a 202, so its location changes only if the program would repeat the base path.
+        if status == 202 and not (target.prefix and location.startswith(target.prefix)):
+            return location
         return urlunsplit(("http", link.target.record["name"], link.path, link.query, found.fragment))
 
     def _current(self, scheme: str, authority: str) -> Optional[CalledService]:
@@ -132,12 +149,6 @@ class CalledServices:
             service.balancer.update(await self._cache._read_async(service.question))
         return service
 
-    async def _read_again_async(self, service: CalledService) -> None:
-        if service.rereading.is_due:
-            # A closed or busy client has no thread for the read, and the call then fails with its own error.
-            with contextlib.suppress(ManifestError, RuntimeError):
-                await self._client._in_thread(functools.partial(service.rereading.read, self._cache))
-
     def _service(self, scheme: str, authority: str) -> Optional[CalledService]:
         fork_safety.check()
         known = self._group.services.get(self._filtered.get(authority) or authority)
@@ -152,15 +163,19 @@ class CalledServices:
     def _begin(
         self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
     ) -> Call:
-        address = redirected_address(method, service.balancer.name, path, query)
-        meant = service.balancer.listed_at(address) if address else None
-        if meant and meant.breaker.is_tripped:
-            address = None
+        redirect = followed_redirect(method, service.balancer.name, path, query)
+        meant = link.target if link else redirect.target if redirect else None
+        address, outsiders = (meant.address, self._outsiders_for(service, meant)) if meant else (None, None)
         if link:
-            address, path, query = link.target.address, link.path, link.query
+            path, query = link.path, link.query
+        elif redirect and redirect.is_repeated:
+            listed = (outsiders or service.balancer).listed_at(redirect.target.address)
+            if listed is None or listed.breaker.is_tripped:
+                end_redirect()
+                address = None
         has_key, session = bool(headers.get("idempotency-key")), headers.get("mcp-session-id")
         try:
-            return Call(service.balancer, method, path, query, has_key, session, address)
+            return Call(service.balancer, method, path, query, has_key, session, address, outsiders)
         except ServiceNotFoundError as error:
             raise self._not_found(error.error_code, error.message, value=error.value) from None
 
@@ -180,7 +195,56 @@ class CalledServices:
         return [link for link in links if self._works_at(link.target)] or links
 
     def _works_at(self, target: Target) -> bool:
-        return self._named(target.record["name"]).balancer.lists(target) and not target.breaker.is_tripped
+        known = self._named(target.record["name"]).balancer.targets.values()
+        pauses = [each.breaker.is_tripped for each in known if each.address == target.address]
+        return self._is_listed(target) and not (pauses and all(pauses))
+
+    def _is_meant(self, found: Target, redirecting: Target) -> bool:
+        is_sibling = found.record["name"] == redirecting.record["name"]
+        return is_sibling or self._group.addresses.confirm(found, self._is_listed(found))
+
+    def _is_listed(self, target: Target) -> bool:
+        """The balancer of a service is as old as the latest call to it, so this asks the cache."""
+        service = self._named(target.record["name"])
+        records = self._cached(self._group.addresses.question_of(target) or service.question)
+        if records is None:
+            return service.balancer.has(target.address)
+        return any(each["interfaces"].get(service.balancer.settings.interface) == target.address for each in records)
+
+    def _outsiders_for(self, service: CalledService, meant: Target) -> Optional[Balancer]:
+        """Returns the balancer of an instance that is listed, but not within the filter of the service."""
+        name = service.balancer.name
+        if service.balancer.has(meant.address):
+            return None
+        for question in (self._group.addresses.question_of(meant), self._cache._instances_of(name, {})):
+            if question and question != service.question:
+                outsiders = self._group.outsiders(name, question)
+                if self._refresh(outsiders) and outsiders.balancer.has(meant.address):
+                    return outsiders.balancer
+        return None
+
+    def _unread_for_location(self, target: Target, location: str) -> List[CalledService]:
+        name = target.record["name"]
+        may_be_sibling = name in self._filtered and "//" in location and f"//{target.host}{target.prefix}/" not in location
+        return self._unread([name] if may_be_sibling else ())
+
+    def _unread(self, filtered: Iterable[str]) -> List[CalledService]:
+        """Learns the addresses that the filters of these services hide. Returns the services that need a read for that."""
+        unfiltered = (self._group.outsiders(name, self._cache._instances_of(name, {})) for name in filtered)
+        return [each for each in unfiltered if not self._refresh(each)]
+
+    def _refresh(self, service: CalledService) -> bool:
+        """Gives the balancer the instances if the cache has them, and returns whether it has."""
+        records = self._cached(service.question)
+        if records is not None:
+            service.balancer.update(records)
+        return records is not None
+
+    def _cached(self, question: _Question) -> Optional[Records]:
+        try:
+            return self._cache._known(question)
+        except ManifestError:
+            return None
 
 
 def _parse_name(scheme: str, authority: str) -> Optional[str]:

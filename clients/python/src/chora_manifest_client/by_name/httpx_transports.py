@@ -14,7 +14,7 @@ from .failures import NoInstanceError, classify_broken_connection, classify_fail
 from .outcomes import SHORTAGES, Outcome
 from .shortages import describe_shortage
 from .stalls import get_stall_detector
-from .target import has_location
+from .target import Target, has_location
 from .upload import PIECE_BYTES, Upload
 from .witness import ReportAs
 
@@ -129,12 +129,12 @@ class _Transport:
         if outcome in SHORTAGES:
             raise self._library.ConnectError(describe_shortage(outcome, call.target, error)) from error
 
-    def _named(self, response: Any, call: Call, attempt: Any) -> Any:
-        if has_location(response.status_code) and "location" in response.headers:
-            host, location = attempt.headers.get("host", ""), response.headers["location"]
-            named = self._services.named_location(call.target, host, str(attempt.url), response.status_code, location)
-            response.headers["location"] = named
-        return response
+
+def _location_of(response: Any, call: Call, attempt: Any) -> Optional[Tuple[Target, str, str, int, str]]:
+    """Returns the arguments of ``named_location`` if the response has a location."""
+    if not (has_location(response.status_code) and "location" in response.headers):
+        return None
+    return call.target, attempt.headers.get("host", ""), str(attempt.url), response.status_code, response.headers["location"]
 
 
 class SyncTransport(_Transport):
@@ -156,7 +156,9 @@ class SyncTransport(_Transport):
                 outcome = classify_response(call.target, response.status_code, response.headers)
                 repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
                 if not repeats and outcome != "misdirected":
-                    return self._named(response, call, attempt)
+                    if location := _location_of(response, call, attempt):
+                        response.headers["location"] = self._services.named_location(*location)
+                    return response
                 response.close()
                 if not (repeats or self._services.resumes(call)):
                     raise self._library.ConnectError(describe_refusal(call.target))
@@ -189,7 +191,9 @@ class AsyncTransport(_Transport):
                 outcome = classify_response(call.target, response.status_code, response.headers)
                 repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
                 if not repeats and outcome != "misdirected":
-                    return self._named(response, call, attempt)
+                    if location := _location_of(response, call, attempt):
+                        response.headers["location"] = await self._services.named_location_async(*location)
+                    return response
                 await response.aclose()
                 if not (repeats or await self._services.resumes_async(call)):
                     raise self._library.ConnectError(describe_refusal(call.target))

@@ -11,24 +11,27 @@ from typing import NamedTuple, Optional, Tuple
 from urllib.parse import unquote_plus
 
 from .addresses import Link
+from .target import Target
 
 
-class _Redirect(NamedTuple):
+class Redirect(NamedTuple):
     url: Tuple[str, bytes]
-    address: str
+    target: Target
     keeps_method: bool
+    #: Whether a call has followed the redirect already.
+    is_repeated: bool = False
 
 
-_latest: contextvars.ContextVar[Optional[_Redirect]] = contextvars.ContextVar("manifest_redirect", default=None)
+_latest: contextvars.ContextVar[Optional[Redirect]] = contextvars.ContextVar("manifest_redirect", default=None)
 
 
 def note_redirect(link: Link, status: int) -> None:
     url = _comparable(link.target.record["name"], link.path, link.query)
-    _latest.set(_Redirect(url, link.target.address, status in (307, 308)))
+    _latest.set(Redirect(url, link.target, status in (307, 308)))
 
 
-def redirected_address(method: str, name: str, path: str, query: str) -> Optional[str]:
-    """Returns the address of the instance if this call follows the latest redirect. Any other call ends that redirect.
+def followed_redirect(method: str, name: str, path: str, query: str) -> Optional[Redirect]:
+    """Returns the latest redirect if this call follows it. Any other call ends that redirect.
 
     A GET may be repeated, because programs poll for a result.
     """
@@ -37,9 +40,12 @@ def redirected_address(method: str, name: str, path: str, query: str) -> Optiona
         return None
     is_read = method in ("GET", "HEAD")
     follows = (is_read or redirect.keeps_method) and redirect.url == _comparable(name, path, query)
-    if not (follows and is_read):
-        _latest.set(None)
-    return redirect.address if follows else None
+    _latest.set(redirect._replace(is_repeated=True) if follows and is_read else None)
+    return redirect if follows else None
+
+
+def end_redirect() -> None:
+    _latest.set(None)
 
 
 def _comparable(name: str, path: str, query: str) -> Tuple[str, bytes]:

@@ -5,15 +5,19 @@ A cache can be behind without knowing it: for a moment after each change, and fo
 
 from __future__ import annotations
 
+import asyncio
+import concurrent.futures
+import functools
 import threading
-from typing import Tuple
+from contextlib import suppress
+from typing import NamedTuple, Optional, Tuple
 
 from ..cached_registry import CachedRegistry, _Question
 from ..errors import ManifestError
 from ..records import ServiceRecord
 from .balancer import Balancer
 
-#: A call that is about to fail waits at most this long for the read of another call.
+#: Calls wait for a read until it has taken this long. The read itself goes on for the timeout of the client.
 _WAIT_SECONDS = 3.0
 
 #: The pauses after a read without news, and after one that has failed. They keep an outage from slowing many calls.
@@ -21,41 +25,61 @@ _QUIET_SECONDS = 10.0
 _QUIET_AFTER_ERROR_SECONDS = 60.0
 
 
+class _Read(NamedTuple):
+    ended: concurrent.futures.Future[None]
+    awaited_until: float
+
+
 class Rereading:
     def __init__(self, question: _Question, balancer: Balancer) -> None:
         self._question, self._balancer = question, balancer
         self._monotonic = balancer.settings.monotonic
-        self._is_reading = threading.Lock()
+        #: The lock is reentrant, because a signal handler may make a call.
+        self._lock = threading.RLock()
+        self._latest: Optional[_Read] = None
         self._quiet_until = float("-inf")
-
-    @property
-    def is_due(self) -> bool:
-        return self._monotonic() >= self._quiet_until
 
     def read(self, cache: CachedRegistry) -> None:
         """Gives the balancer the instances that the registry lists now. Calls at the same time share one read."""
-        if not self._is_reading.acquire(blocking=False):
-            if self._is_reading.acquire(timeout=_WAIT_SECONDS):
-                self._is_reading.release()
-            return
-        try:
-            if self.is_due:
-                self._quiet_until = self._read(cache) + self._monotonic()
-        finally:
-            self._is_reading.release()
+        if read := self._awaited_read(cache):
+            concurrent.futures.wait([read.ended], read.awaited_until - self._monotonic())
 
-    def _read(self, cache: CachedRegistry) -> float:
-        """Returns the pause until the next read."""
-        # The cache has found an outage of the registry, and tries again by itself.
-        if cache._outage is not None:
-            return 0
+    async def read_async(self, cache: CachedRegistry) -> None:
+        if read := self._awaited_read(cache):
+            with suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(asyncio.wrap_future(read.ended), read.awaited_until - self._monotonic())
+
+    def _awaited_read(self, cache: CachedRegistry) -> Optional[_Read]:
+        """Begins a read if one is due."""
+        with self._lock:
+            read, now = self._latest, self._monotonic()
+            if read and not read.ended.done():
+                return read if now < read.awaited_until else None
+            # A cache that has found an outage of the registry tries again by itself.
+            if now < self._quiet_until or cache._outage is not None:
+                return None
+            read = _Read(concurrent.futures.Future(), now + _WAIT_SECONDS)
+            # A task that stops waiting must not cancel the read for the other calls.
+            read.ended.set_running_or_notify_cancel()
+            try:
+                cache._client._calls.environment.in_background(functools.partial(self._read, cache, read))
+            except RuntimeError:  # no thread can start
+                return None
+            self._latest = read
+            return read
+
+    def _read(self, cache: CachedRegistry, read: _Read) -> None:
         known = set(map(_key_of, self._balancer.records))
+        quiet_seconds = _QUIET_AFTER_ERROR_SECONDS
         try:
-            cache._requested(self._question)
-            self._balancer.update(cache._read(self._question))
-        except ManifestError:
-            return _QUIET_AFTER_ERROR_SECONDS
-        return _QUIET_SECONDS if known.issuperset(map(_key_of, self._balancer.records)) else 0
+            # The cache does not keep its client alive.
+            with suppress(ManifestError, ReferenceError):
+                cache._requested(self._question)
+                self._balancer.update(cache._read(self._question))
+                quiet_seconds = _QUIET_SECONDS if known.issuperset(map(_key_of, self._balancer.records)) else 0
+        finally:
+            self._quiet_until = self._monotonic() + quiet_seconds
+            read.ended.set_result(None)
 
 
 def _key_of(record: ServiceRecord) -> Tuple[object, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import weakref
 from typing import Optional, Sequence, cast
@@ -38,9 +39,9 @@ class Group:
 
     def __init__(self, client: ManifestClient, interface: str, zone: str, reporter: Optional[Reporter]) -> None:
         clock = client._calls.environment
-        self.addresses = Addresses()
+        self.addresses = Addresses(clock.monotonic)
         warn = None if client._environment else _MixedEnvironments().warn
-        self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter, warn, self.addresses.add)
+        self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter, warn)
         self.forget_after_fork()
         fork_safety.watch(self)
 
@@ -51,7 +52,16 @@ class Group:
 
     def add(self, name: str, question: _Question) -> CalledService:
         key = question if question.filters else name
-        return self.services.get(key) or self.services.setdefault(key, CalledService(question, Balancer(name, self._settings)))
+        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question, self._settings))
+
+    def outsiders(self, name: str, question: _Question) -> CalledService:
+        """Returns instances for callers with other filters, who reach them only through their addresses."""
+        key, settings = ("outsiders", question), self._settings._replace(on_mixed_environments=None)
+        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question, settings))
+
+    def _new_service(self, name: str, question: _Question, settings: Settings) -> CalledService:
+        on_new_target = functools.partial(self.addresses.add, question)
+        return CalledService(question, Balancer(name, settings._replace(on_new_target=on_new_target)))
 
 
 _caches: weakref.WeakKeyDictionary[ManifestClient, CachedRegistry] = weakref.WeakKeyDictionary()

@@ -55,4 +55,4 @@ def normalize_origin(scheme: str, authority: str) -> str:
 
 def has_location(status: int) -> bool:
     """Returns whether a ``Location`` header has a meaning with this status."""
-    return status == 201 or 300 <= status < 400
+    return status in (201, 202) or 300 <= status < 400
