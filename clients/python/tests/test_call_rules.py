@@ -204,7 +204,9 @@ class Lookups(unittest.TestCase):
             self.assertEqual(self.services.named_location(target, "own.example", "https://h/api/x?t=1", 302, location), named)
 
     def test_a_redirect_binds_only_the_call_that_follows_it_and_repetitions_of_a_get(self) -> None:
-        target = self.begin().target
+        redirected = self.begin()
+        redirected.end(303)
+        target = redirected.target
 
         def reached(status: int, location: str, *methods: str) -> List[bool]:
             self.services.named_location(target, "billing", f"{target.address}/", status, location)
