@@ -1,10 +1,10 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
-import { standardEnvironments } from '../../model/environment-names.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { Explanation, Fact } from '../../model/causes/explanation.ts';
 import { serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { hasCount, servingText, type Verdict, verdictText, verdictsOutsidePreviews } from '../../model/verdict.ts';
+import { baseOf, standardEnvironments } from '../../model/environment-names.ts';
+import { hasCount, servingText, type Verdict, verdictsOutsidePreviews, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -117,7 +117,8 @@ function headlineOf(
 ): string {
   const { service, environment } = inquiry;
   const count = hasCount(verdict) ? servingText(verdict) : '';
-  const named = verdict.others && (verdict.state !== 'up' || count) ? verdict.environment : environment;
+  const isOfBase = verdict.environment !== undefined && verdict.environment === baseOf(environment);
+  const named = isOfBase || (verdict.others && (verdict.state !== 'up' || count)) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
     const [first, ...later] = callerGroups.slice(0, maxCallerGroups);

@@ -82,6 +82,7 @@ test('a broken preview has a true verdict that ranks last, and its callers get t
   expect((await world.why('mail')).cause).toBeUndefined();
   world.lapse('mail/own', 'removed');
   expect(verdictOf(world, 'mail', preview)).toEqual({ ...verdictOf(world, 'mail'), environment: 'staging' });
+  expect((await world.why('mail', { environment: preview })).summary).toMatch(/^mail is up in staging\b/);
   for (const environment of [undefined, preview] as const)
     expect((await world.why('mail', { environment })).cause).toBeUndefined();
 });
