@@ -1,4 +1,4 @@
-import type { LoadPlan, LoadResult, Request } from './load/load.ts';
+import type { Access, LoadPlan, LoadResult, Request } from './load/load.ts';
 import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
 import { digits } from './report/table.ts';
@@ -14,6 +14,8 @@ export interface Contender {
   /** The table shows this name, such as `heartbeat, REST`. */
   readonly operation: string;
   readonly request: Request;
+  /** Replaces the token or the CA of the system. */
+  readonly access?: Access | undefined;
   /** Operations in one request; 1 unless it is a batch. */
   readonly operationsPerRequest?: number;
   /** The numbers of the next run's requests. */
@@ -191,7 +193,7 @@ async function measure(
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
   const { system, operationsPerRequest = 1 } = contender;
-  const request = { ...contender.request, access: system.access };
+  const request = { ...contender.request, access: contender.access ?? system.access };
   const targets = await targetsOf(system, request.kind, via);
   const { warmUpMs, durationMs } = stage.settings;
   const load = (forMs: number) =>

@@ -10,7 +10,7 @@ import { managedFleetsScenario } from './managed-fleets.ts';
 import { millionScenario } from './million.ts';
 import { ordinaryScenario } from './ordinary.ts';
 import { overloadScenario } from './overload.ts';
-import { heartbeats, lists, lookups, registrations, secure } from './rates.ts';
+import { heartbeats, limitedReader, lists, lookups, registrations, secure } from './rates.ts';
 import { regionsScenario } from './regions.ts';
 import { restartScenario } from './restart.ts';
 import { syncScenario } from './sync.ts';
@@ -41,6 +41,7 @@ export const allScenarios: readonly Scenario[] = [
   overloadScenario(),
   growthScenario,
   secure,
+  limitedReader,
   gatewayScenario,
   syncScenario,
   regionsScenario(),

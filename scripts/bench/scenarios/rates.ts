@@ -1,9 +1,10 @@
 /** The scenarios that keep a number of requests in flight. */
 import { type Case, compare, withFurtherRatios } from '../compare.ts';
 import { contendersOf, type Load } from '../contenders.ts';
-import { type Fleets, startFleets } from '../fleets.ts';
+import { type Fleets, longLeases, startFleets } from '../fleets.ts';
 import { recordBytes, recordTolerance } from '../records.ts';
 import { further, type Scenario, type Stage } from '../scenario.ts';
+import { seed } from '../seed.ts';
 import * as workloads from '../workloads.ts';
 
 const instances = 1_000;
@@ -169,5 +170,23 @@ export const secure = rates(
       [{}, { hasTls: true }],
     );
     return [await lookupCase(stage, fleets, 'linearizable'), await heartbeatCase(stage, fleets)];
+  },
+);
+
+export const limitedReader = rates(
+  'limited-reader',
+  'Lookups of one service with a limited token',
+  'The load is that of the linearizable lookups. One cluster gets it with a token that reads everything, and with a token that is limited to three patterns of services and to two environments. The ratio refers to the first token.',
+  async (stage) => {
+    const system = await stage.startManifest({ env: longLeases, security: 'token' });
+    await seed(stage, system, instances);
+    const rights = { read_services: ['billing', 'shared-*', 'bench-*'], environments: ['production', 'staging'] };
+    const access = { token: await system.createToken({ name: 'limited', write: ['web'], ...rights }) };
+    const { contenders, ...lookup } = await lookupCase(stage, { manifests: [system], etcds: [] }, 'linearizable');
+    return contenders.map((contender) => {
+      const reference = { ...contender, operation: 'without a limit' };
+      const limited = { ...contender, operation: 'limited', access };
+      return { ...lookup, name: contender.operation, contenders: [reference, limited], reference };
+    });
   },
 );

@@ -91,7 +91,8 @@ export class ManifestSystem implements System {
         await (await InvitedMember.start(cluster, 'invite', '--role', 'replica')).joined();
       await system.#listsItself();
       if (hasGateway) await system.#startGateway();
-      if (security === 'token') system.access = { token: await system.#createToken() };
+      if (security === 'token')
+        system.access = { token: await system.createToken({ name: 'bench', write: ['bench-*'] }) };
       if (security === 'TLS') system.access = { ca: clientAuthorities([clusterSecret]) };
       // What it takes to start is no part of the profile.
       if (system.#isProfiled) for (const pid of system.pids()) process.kill(pid, 'SIGUSR2');
@@ -198,6 +199,13 @@ export class ManifestSystem implements System {
     await this.cluster.stop();
   }
 
+  /** Members refuse until they know that all of them support tokens. */
+  createToken(request: object): Promise<string> {
+    const headers = { authorization: `Bearer ${adminToken}` };
+    const create = async () => (await call(this.cluster.url(0), 'POST', '/v1/tokens', request, { headers })).body.token;
+    return waitFor(create, { timeoutMs: 30_000, what: 'a token' });
+  }
+
   async #startGateway(): Promise<void> {
     const [port] = await freePorts(1);
     const flags = ['--host', '127.0.0.1', '--port', String(port), '--endpoints', this.grpcTargets.join()];
@@ -215,14 +223,6 @@ export class ManifestSystem implements System {
       return instances.length === this.pids().length ? true : undefined;
     };
     await waitFor(look, { timeoutMs: 30_000, what: 'all members to list themselves' });
-  }
-
-  /** Members refuse until they know that all of them support tokens. */
-  #createToken(): Promise<string> {
-    const headers = { authorization: `Bearer ${adminToken}` };
-    const request = { name: 'bench', write: ['bench-*'] };
-    const create = async () => (await call(this.cluster.url(0), 'POST', '/v1/tokens', request, { headers })).body.token;
-    return waitFor(create, { timeoutMs: 30_000, what: 'a token' });
   }
 
   #running(): number[] {
