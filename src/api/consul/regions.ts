@@ -4,6 +4,7 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { Listing, ListingScope, ListingView } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { isPeerRegion, listedDatacenter } from '../../model/regions/listed-regions.ts';
+import type { Identity } from '../access/identity.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
@@ -32,16 +33,26 @@ export function readListing<T>(
 ): Eventually<Built<T>> {
   // As in Consul, the lists below `agent/` ignore `dc`, `index` and `wait`.
   const [freshness, asked] = scope.of === 'agent' ? [] : [parseFreshness(request), scope.datacenter];
-  return andThen(request.call.run(operations.listing, { scope, view }, freshness), (listing) => {
-    const { value } = listing as Listing<Built<T>>;
+  const shift = indexShiftOf(request.call.identity);
+  const longPoll = freshness?.longPoll && { ...freshness.longPoll, after: freshness.longPoll.after - shift };
+  return andThen(request.call.run(operations.listing, { scope, view }, { ...freshness, longPoll }), (listing) => {
+    const { value, index, stalenessMs } = listing as Listing<Built<T>>;
     const isNamed = asked !== undefined && isPeerRegion(asked);
     if (isNamed && !options.service.region(asked)) throw unknownRegion(options);
     // An empty result from a named region has an age too.
     const ages = (isNamed ? [asked] : value.regions).map((name) => options.service.region(name)?.age ?? 0);
-    setIndexHeaders(reply, listing, Math.round(1_000 * Math.max(0, ...ages)));
+    setIndexHeaders(reply, { index: index + shift, stalenessMs }, Math.round(1_000 * Math.max(0, ...ages)));
     if (request.call.identity.readLimit) reply.header('x-consul-results-filtered-by-acls', 'true');
     return value;
   });
+}
+
+/**
+ * Returns the number that is added to the indexes of a token. An update that changes what the token sees has no revision,
+ * and Consul's clients ignore a response with an index that they know. So such an update must raise the indexes.
+ */
+function indexShiftOf({ visibilityRevision, updates = 0 }: Identity): number {
+  return visibilityRevision === undefined ? 0 : updates;
 }
 
 /** The message begins as that of Consul, because clients look for those words. */

@@ -111,6 +111,25 @@ test('an xDS stream gets no hidden service, and nothing more once its token is n
   }
 });
 
+test('a blocking query of Consul returns with a higher index when its token sees other services, and blocks again', async () => {
+  const secret = await apis.secured.create('prometheus', { read_services: ['web'] });
+  let { headers } = await get('catalog/services', secret);
+  for (const read_services of [['vault', 'web'], ['vault']]) {
+    const index = Number(headers['x-consul-index']);
+    const sinceMs = performance.now();
+    expect((await get(`catalog/services?index=${index}&wait=100ms`, secret)).headers['x-consul-index']).toBe(
+      `${index}`,
+    );
+    expect(performance.now() - sinceMs).toBeGreaterThan(90);
+
+    await apis.secured.ask(adminToken, 'PATCH', '/v1/tokens/prometheus', { read_services });
+    const response = await get(`catalog/services?index=${index}&wait=5m`, secret);
+    expect(Object.keys(response.body).sort()).toEqual(read_services);
+    ({ headers } = response);
+    expect(Number(headers['x-consul-index'])).toBeGreaterThan(index);
+  }
+});
+
 test('an agent reads all services of its own node back, and a caller resolves the node of a visible service', async () => {
   const node = await apis.secured.create('host', { node: 'host', read_services: ['web'] });
   for (const name of ['host', 'other']) {
