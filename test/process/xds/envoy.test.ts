@@ -4,6 +4,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Cluster, type ClusterOptions, freePorts } from '../../harness/cluster.ts';
+import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import type { Backend } from './backend.ts';
@@ -73,6 +74,32 @@ describe.skipIf(lacksEnvoy)('Envoy', () => {
     await reaches(envoy, 'web', ['a']);
     a.kill();
     await reaches(envoy, 'web', ['b'], true);
+  });
+
+  test('reaches only the instances that its limited token may read, also after the token is narrowed', async () => {
+    const cluster = await startMember();
+    const add = async (name: string, environment: string) => {
+      const { record } = await startInstance(`${name}-${environment}`);
+      await callAsAdmin(cluster.url(0), 'POST', 'services', { ...record, name, metadata: { environment } });
+    };
+    for (const name of ['web', 'mail', 'payroll'])
+      for (const each of ['production', 'staging-qa']) await add(name, each);
+    const rights = { name: 'edge', read_services: ['web', 'mail'], environments: ['staging-qa'] };
+    const { token } = await waitFor(() => callAsAdmin(cluster.url(0), 'POST', 'tokens', rights), {
+      timeoutMs,
+      what: 'a token',
+    });
+    const clusters = ['web', 'mail', 'payroll', 'production.web'].map((name) => edsCluster(name, `${name}#REST`));
+    const envoy = await startPlainEnvoy(cluster, clusters, {}, { token });
+    onTestFinished(envoy.close);
+    const noInstance = ['failed: 503: no healthy upstream'];
+    await reaches(envoy, 'web', ['web-staging-qa']);
+    await reaches(envoy, 'mail', ['mail-staging-qa']);
+    for (const name of ['payroll', 'production.web']) expect(await envoy.call(name, 1)).toEqual(noInstance);
+
+    await callAsAdmin(cluster.url(0), 'PATCH', 'tokens/edge', { read_services: ['web'] });
+    await expect.poll(() => envoy.call('mail', 1)).toEqual(noInstance);
+    await reaches(envoy, 'web', ['web-staging-qa']);
   });
 
   test('starts although it asks the member for all clusters and all listeners', async () => {

@@ -77,7 +77,12 @@ export async function startEnvoy({ directory }: Cluster, bootstrap: string, port
 }
 
 /** Starts an Envoy in the zone `a` of the region `eu` that has these clusters, and follows one member without TLS. */
-export async function startPlainEnvoy(cluster: Cluster, clusters: readonly object[], dynamic = {}): Promise<Caller> {
+export async function startPlainEnvoy(
+  cluster: Cluster,
+  clusters: readonly object[],
+  dynamic = {},
+  metadata = {},
+): Promise<Caller> {
   const [port = 0] = await freePorts(1);
   const { node, dynamic_resources, static_resources } = parse(documentedBootstrap);
   const [listener] = static_resources.listeners;
@@ -90,7 +95,7 @@ export async function startPlainEnvoy(cluster: Cluster, clusters: readonly objec
   const socket_address = { address: '127.0.0.1', port_value: cluster.members[0]?.grpc };
   members.load_assignment.endpoints = [{ lb_endpoints: [{ endpoint: { address: { socket_address } } }] }];
   const bootstrap = {
-    node: { ...node, metadata: {} },
+    node: { ...node, metadata },
     dynamic_resources: { ...dynamic_resources, ...dynamic },
     static_resources: { listeners: [listener], clusters: [members, ...clusters] },
   };
