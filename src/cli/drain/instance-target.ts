@@ -3,6 +3,7 @@ import { environmentOf, isGuarded, minimumOf, shortfallOf, spelledLike } from '.
 import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
 import { workersOf } from '../../model/drains/servers.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
+import { isPreview } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
@@ -117,7 +118,8 @@ export class InstanceTarget implements RestartTarget {
       await this.#purpose.note(seen);
       await this.#purpose.guardTurn(seen);
     }
-    if (own) this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
+    if (own && !isPreview(environmentOf(own)))
+      this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
     const node = this.#latest && (await this.#nodeOf(this.#latest));
     let revision: number | undefined;
     try {
