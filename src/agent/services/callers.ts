@@ -4,11 +4,13 @@
  */
 
 import { environmentsOf, mayChange } from '../../api/access/grants.ts';
+import { hiddenInstance } from '../../api/access/hidden-instances.ts';
 import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { detached } from '../../base/text/own-copy.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { coversEnvironment } from '../../model/access/environments.ts';
+import { readGrantOf, seesShared } from '../../model/access/read-limits.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
@@ -16,7 +18,7 @@ import type { IdentityRecord } from '../../model/tokens.ts';
 import type { OwnedService } from './definitions.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 
-/** A deleted token can use the agent's own endpoints for this long. */
+/** A deleted or changed token keeps its rights at the agent's own endpoints for this long. */
 export const identityMs = 10_000;
 
 /** A token that was refused may be created at any moment. */
@@ -28,6 +30,14 @@ const maxLookups = 64;
 interface Known {
   readonly identity: IdentityRecord | RefusalError;
   readonly untilMs: number;
+}
+
+/** As at a member, the token of a node reads all services of that node. */
+function mayRead(record: IdentityRecord, service: OwnedService | null, node: string): boolean {
+  if (!record.read_services || record.node?.toLowerCase() === node.toLowerCase()) return true;
+  const limit = { grants: record.read_grants ?? [readGrantOf(record)] };
+  const names = service ? nativeNamesOf(service.name) : [agentService];
+  return names.some((name) => seesShared(limit, name, environmentIn(service?.meta)));
 }
 
 export class Callers {
@@ -47,11 +57,16 @@ export class Callers {
   }
 
   /**
-   * Returns `true` if the members let the token read, which every valid token may, and `false` if that is unknown.
+   * Returns a test for what the token may read on this agent's node, or `null` if that is unknown. The test takes `null`
+   * for the node itself.
    * @throws RefusalError if the members refuse the token
    */
-  async mayReadAll(token: string | undefined): Promise<boolean> {
-    return (await this.#identityOf(token)) !== null;
+  async readableBy(
+    token: string | undefined,
+    node: string,
+  ): Promise<((service: OwnedService | null) => boolean) | null> {
+    const record = await this.#identityOf(token);
+    return record && ((service) => mayRead(record, service, node));
   }
 
   /**
@@ -77,6 +92,7 @@ export class Callers {
     const environments = environmentsOf(identity, name);
     if (mayChange(identity, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta))))
       return;
+    if (service && !mayRead(record, service, node)) throw new RefusalError(403, hiddenInstance(identity).message);
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';

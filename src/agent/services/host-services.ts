@@ -7,8 +7,9 @@ import { type ContainerOptions, EngineFollower } from '../containers/follower.ts
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';
 import { type AgentEndpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
+import { withoutHiddenServices } from './hidden-services.ts';
 import { Host, type HostConfig, type HostParts } from './host.ts';
-import { MemberCalls, RefusalError } from './member-calls.ts';
+import { MemberCalls, NodeWideRefusal, RefusalError } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, errorResponse, json } from './requests.ts';
@@ -51,10 +52,10 @@ export class HostServices {
       ...readEndpoints(host, facilities),
       write('reload', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
-        await onReload().catch((error) => Promise.reject(new RefusalError(500, errorText(error))));
+        await onReload().catch((error) => Promise.reject(new NodeWideRefusal(500, errorText(error))));
         const refused = host.refusedFiles.join(' ');
         if (refused)
-          throw new RefusalError(500, `The configuration is reloaded, but not all of it is in effect. ${refused}`);
+          throw new NodeWideRefusal(500, `The configuration is reloaded, but not all of it is in effect. ${refused}`);
       }),
       write('leave', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
@@ -132,7 +133,7 @@ export class HostServices {
       if (endpoint.rest && rest === '') throw invalid(`Missing ${endpoint.rest}. Add it to the path.`);
       return await endpoint.serve({ ...request, token: storable(request.token) }, rest);
     } catch (error) {
-      return errorResponse(error);
+      return errorResponse(await withoutHiddenServices(error, this.#host, request.token || undefined));
     }
   }
 }

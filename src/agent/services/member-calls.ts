@@ -80,3 +80,6 @@ export function untilAborted(promise: Promise<unknown>, signal: AbortSignal): Pr
     promise.then(done, done);
   });
 }
+
+/** The refusal of a change of the whole node, whose message can quote any of the node's services. */
+export class NodeWideRefusal extends RefusalError {}
