@@ -22,6 +22,8 @@ import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { hasSecret } from '../../model/validation/secret-in-address.ts';
 import { mayChange } from '../access/grants.ts';
+import { isHidden } from '../access/hidden-instances.ts';
+import { instancesOfNode } from '../nodes/belongings.ts';
 import { findNode } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { secretInTarget } from '../registration-warnings.ts';
@@ -69,6 +71,7 @@ export class ConsulCatalog {
     const before = listed && externalNodeOf(listed);
     const services = await this.#findServices();
     const wanted = nodeAfter(request, before ?? impliedNode(host ? [host] : services));
+    await this.#refuseHiddenNode(request, before ?? wanted, [host, listed, ...services]);
     const hasAddress = wanted.address !== '';
     if (!hasAddress && (!request.check || request.node.checks.length > 0))
       throw invalid(`Must provide address. The node ${wanted.name} is new, so set Address.`);
@@ -93,6 +96,27 @@ export class ConsulCatalog {
     if (writesNode) await this.#changeNode((current) => nodeAfter(request, current ?? wanted));
     if (node) await this.#updateCopies();
     this.#warnOfSecrets(request);
+  }
+
+  /**
+   * A service shows the address, the meta and the checks of its node. So a limited reader must give the address of a node
+   * at which it sees nothing.
+   */
+  async #refuseHiddenNode(
+    { node, service }: CatalogRegistration,
+    { address }: ExternalNode,
+    found: readonly (Instance | undefined)[],
+  ): Promise<void> {
+    const known = found.filter((each) => each !== undefined);
+    const { identity } = this.#caller;
+    const areHidden = (instances: readonly Instance[]) =>
+      registrationsOf(instances).every((each) => isHidden(each, identity));
+    if (known.length === 0 || address === (node.address || service?.address) || !areHidden(known)) return;
+    if (!areHidden(await instancesOfNode(this.#compat, this.#node.toLowerCase(), this.#options))) return;
+    throw new RegistryError(
+      'forbidden',
+      `The token "${identity.name}" may read nothing at the node ${this.#node}. Set Address to the address of that node, or choose another Node.`,
+    );
   }
 
   /** The warning goes to the log, because Consul's response has no place for one. */

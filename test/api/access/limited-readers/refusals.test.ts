@@ -128,3 +128,37 @@ describe('the refusal of a write', () => {
     expect(await expecting({ read_services: ['billing'] })).toContain('Check both names');
   });
 });
+
+describe('catalog/register at an external node', () => {
+  const Service = { Service: 'web', Port: 1, Meta: { environment: 'staging' } };
+  const register = (token: string, body: object) => ask(cluster.apis.url, token, ['PUT', '/catalog/register', body]);
+  const nodeWith = async (Node: string, name: string) =>
+    expect(await register('operator', { Node, Address: '10.77.0.1', Service: { Service: name } })).toMatchObject({
+      status: 200,
+    });
+
+  test('works if the caller sees the node, knows its address, or is the first there', async () => {
+    await nodeWith('seen', 'shared-cache');
+    await nodeWith('known', 'secret-d');
+    for (const node of [
+      { Node: 'seen', SkipNodeUpdate: true },
+      { Node: 'known', Address: '10.77.0.1' },
+      { Node: 'known', SkipNodeUpdate: true },
+      { Node: 'new', Address: '10.77.0.2' },
+    ])
+      expect(await register(cluster.web, { ...node, Service }), node.Node).toMatchObject({ status: 200 });
+  });
+
+  test('does not copy a hidden node into the service of a caller that only names it', async () => {
+    await nodeWith('unseen', 'secret-e');
+    await succeed(cluster.apis.url, 'operator', hosting('unseen-host'));
+    for (const node of [
+      { Node: 'unseen', SkipNodeUpdate: true },
+      { Node: 'unseen', Address: '10.0.0.1' },
+      { Node: 'unseen-host', SkipNodeUpdate: true },
+    ])
+      expect(await register(cluster.web, { ...node, Service }), node.Node).toMatchObject({ status: 403 });
+    const unlimited = await cluster.apis.secured.create('any-node', { write: ['web'] });
+    expect(await register(unlimited, { Node: 'unseen', SkipNodeUpdate: true, Service })).toMatchObject({ status: 200 });
+  });
+});
