@@ -76,7 +76,8 @@ export function baseOf(environment: string | undefined): Environment | undefined
 
 /** Returns whether a value is the name of an environment, or that of a further environment with one `*` in its own part. */
 export function isEnvironmentPattern(value: unknown): value is string {
-  return isEnvironment(value) || (typeof value === 'string' && isFurther(value.replace('*', 'x')));
+  if (isEnvironment(value)) return true;
+  return typeof value === 'string' && isFurther(value.replace('*', 'x')) && !baseOf(value)?.includes('*');
 }
 
 /** A `*` never stands for `-on-`, so `staging-*` does not cover the preview `staging-a-on-development`. */

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { longName } from '../../model/environment-names.ts';
 import type { Rights } from '../../model/tokens.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
 import { collect } from './flag-values.ts';
 
 export interface RightFlags {
@@ -79,4 +80,15 @@ export function rightsIn(flags: RightFlags): { readonly [Name in keyof Rights]: 
     sources: source && itemsIn(source),
     node,
   };
+}
+
+/** A token may read what it may write, so the right to write every service leaves no service hidden. */
+export function warnOfWriteToAll(
+  { write, read_services }: Pick<Rights, 'write' | 'read_services'>,
+  io: CommandIo,
+): void {
+  if (!read_services || read_services.includes('*') || !write.includes('*')) return;
+  io.writeError(
+    "warning: --write '*' also allows reading every service, so --read-services hides none. Name the services in --write.\n",
+  );
 }

@@ -40,7 +40,7 @@ const template = (schema: z.ZodType, message: string) =>
 
 const servicePattern = template(namePattern, 'use the name of a service with at most one *, such as "{name}"');
 
-/** Only the own part of a further environment can be a placeholder, as in `pr-{number}-on-staging`. */
+/** A placeholder can be any part of a further environment but the standard name, as in `pr-{number}-on-staging-{team}`. */
 const environmentTemplate = z.preprocess(
   longName,
   z.custom<string>((text) => typeof text === 'string' && isEnvironmentPattern(text.replace(placeholder, 'x')), {

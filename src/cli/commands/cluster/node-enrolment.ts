@@ -11,7 +11,7 @@ import { parseRequest } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
-import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
+import { addServiceRightOptions, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';
 import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -127,6 +127,7 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
       );
     },
   );
+  warnOfWriteToAll(created, io);
   const { id, address, invitation, uses_left, expires_at } = created;
   const data = await renderData(created, flags.output);
   io.protectOutput?.();

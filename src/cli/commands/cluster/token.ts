@@ -13,7 +13,7 @@ import {
 import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
-import { addRightOptions, itemsIn, type RightFlags, rightsIn } from '../../options/right-flags.ts';
+import { addRightOptions, itemsIn, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -219,6 +219,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   io.write((await renderData(created, flags.output)) ?? `${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
   io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
+  warnOfWriteToAll(created, io);
   if (created.read_services) await warnOfUndoneLimit(flags, io);
 }
 
@@ -252,6 +253,7 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   io.write(
     (await renderData(updated, flags.output)) ?? `The token ${name} now has these rights: ${rightsText(updated)}.\n`,
   );
+  warnOfWriteToAll(updated, io);
   if (flags.readServices) await warnOfUndoneLimit(flags, io);
 }
 

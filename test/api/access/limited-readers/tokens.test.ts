@@ -28,6 +28,7 @@ test('exactly these reads are open to limited readers', () => {
 test.each([
   [{ read_services: [] }, 'Name at least one service'],
   [{ read_services: ['Billing'] }, 'Use the name of a service'],
+  [{ read_services: ['a'], environments: ['pr-1-on-staging-*'] }, 'further environment'],
   [{ read_services: ['a'], admin: true }, 'cannot be limited'],
   [{ read_services: ['a'], backup: true }, 'cannot be limited'],
 ])('a token with %j is refused', async (rights, problem) => {
@@ -153,6 +154,22 @@ test('the status and "token create" name the settings that undo a limit, once a 
   expect(reminderOf(await open.member.cluster.status())).toMatch(/--anonymous none.*--dns-allow/);
   expect(reminderOf(await cluster.apis.secured.member.cluster.status())).toBeNull();
   expect((await open.ask(out.trim(), 'GET', '/v1/cluster')).body).toMatchObject({ advice: null, findings: [] });
+});
+
+test('the commands warn if the right to write every service undoes the limit', async () => {
+  const flags = ['--url', cluster.apis.secured.url, '--token', adminToken, '--ca', caFile()];
+  const warns = async (line: string) => {
+    const { code, err } = await run([...line.split(' '), ...flags]);
+    expect(code, err).toBe(0);
+    return err.includes("warning: --write '*'");
+  };
+  expect(await warns('token create narrow --write web-* --read-services a')).toBe(false);
+  expect(await warns('token create writer --write *')).toBe(false);
+  expect(await warns('token create meant --write * --read-services * --environment staging')).toBe(false);
+  expect(await warns('token create wide --write * --read-services a')).toBe(true);
+  expect(await warns('token update narrow --add-write *')).toBe(true);
+  expect(await warns('token update writer --read-services a')).toBe(true);
+  expect(await warns('nodes invite wide-* --write * --read-services a')).toBe(true);
 });
 
 function caFile(): string {
