@@ -95,8 +95,8 @@ export interface StoredToken extends Rights {
   /** How often the rights were changed. It is absent until the first change. */
   readonly updates?: number | undefined;
   /**
-   * The revision of the registry when an update last changed which instances the token sees. Only rights that need
-   * feature level 14 can do that.
+   * The revision of the registry when an update last changed which instances the token sees, or the last revision before
+   * a limited reader was created. Only rights that need feature level 14 set it.
    */
   readonly visibilityRevision?: number | undefined;
   /**

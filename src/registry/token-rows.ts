@@ -1,6 +1,7 @@
 /** The rows of `command-table.ts` for tokens, and for the invitations that create tokens. */
 
 import type { Enrolment } from '../model/access/node-invitations.ts';
+import { limitedReadersLevel } from '../model/access/read-limits.ts';
 import type { NodeInvitationCommand, TokenCommand } from '../model/machine.ts';
 import { type Rights, rightsOf } from '../model/tokens.ts';
 import { invitationId, parseNodeInvitationRequest, sha256 } from '../model/validation/node-invitation-request.ts';
@@ -72,7 +73,7 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
     field: 'createToken',
     level: 7,
     levelOfContent: ({ environments, read_services, backup, read_keys, write_keys, sources, node }) => {
-      if (read_services) return 14;
+      if (read_services) return limitedReadersLevel;
       if (node) return 11;
       return environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7;
     },
@@ -93,7 +94,7 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   'update-token': {
     field: 'updateToken',
     level: 11,
-    levelOfContent: ({ read_services }) => (read_services ? 14 : 11),
+    levelOfContent: ({ read_services }) => (read_services ? limitedReadersLevel : 11),
     toWire: ({ name, hash, updates, ...rights }) => ({ token: tokenToWire(name, hash, rights, 0), updates }),
     fromWire: ({ token, updates }, requested) => ({
       type: 'update-token',
@@ -124,7 +125,7 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   'invite-nodes': {
     field: 'inviteNodes',
     level: 11,
-    levelOfContent: ({ read_services }) => (read_services ? 14 : 11),
+    levelOfContent: ({ read_services }) => (read_services ? limitedReadersLevel : 11),
     toWire: ({ nodes, hash, validMs, uses, ca = '', creatorHash = '', secrets, ...rights }) => ({
       offer: tokenToWire(nodes, hash, rights, validMs),
       uses,

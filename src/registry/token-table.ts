@@ -54,7 +54,7 @@ export class TokenTable {
     return this.#changes;
   }
 
-  /** @param revision the current revision of the registry, which only an update needs */
+  /** @param revision the current revision of the registry, which a deletion and an enrolment do not need */
   execute(command: TokenCommand, wallMs: number, revision = 0): CommandResult {
     if (command.type === 'note-token-use') {
       for (const token of command.hashes.flatMap((hash) => this.find(hash) ?? [])) {
@@ -89,7 +89,18 @@ export class TokenTable {
     if (this.#byName.size >= maxTokens) return { type: 'token', outcome: 'full' };
     const expiresAtMs = validMs === null ? null : wallMs + validMs;
     const rights = rightsOf(command);
-    const token = { name, hash, ...rights, createdAtMs: wallMs, createdBy: actor, expiresAtMs, usedAtMs: null };
+    // A client that holds the state of an earlier revision has read it with another token.
+    const limited = rights.read_services && revision > 0 && { visibilityRevision: revision - 1 };
+    const token = {
+      name,
+      hash,
+      ...rights,
+      createdAtMs: wallMs,
+      createdBy: actor,
+      expiresAtMs,
+      usedAtMs: null,
+      ...limited,
+    };
     this.#set(token);
     return this.#changed('created', token, wallMs, actor);
   }

@@ -96,7 +96,7 @@ export class Access {
   ): RegistryError | null {
     const stored = hash === undefined ? null : this.#options.tokens?.find(hash);
     if (stored === undefined) return deletedToken();
-    if (stored && stored.updates !== updates) return changedRights(name);
+    if (stored && stored.updates !== updates) return new ChangedRights(name);
     if (isWithdrawn?.()) return withdrawn();
     if (expiresAtMs !== null && Date.now() >= expiresAtMs) {
       const isExcused = isRenewal && Date.now() < expiresAtMs + issuerOutageMs && isIssuerDown?.();
@@ -207,9 +207,11 @@ function expired(name: string, atMs: number): RegistryError {
 }
 
 /** Clients retry after this error, so a stream or a long poll begins again with the new rights. */
-function changedRights(name: string): RegistryError {
-  const message = `The rights of the token "${name}" have changed. Send the request again.`;
-  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+export class ChangedRights extends RegistryError {
+  constructor(name: string) {
+    const message = `The rights of the token "${name}" have changed. Send the request again.`;
+    super('service_unavailable', message, { retryAfterSeconds: 1 });
+  }
 }
 
 function withdrawn(): RegistryError {

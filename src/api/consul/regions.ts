@@ -4,8 +4,10 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { Listing, ListingScope, ListingView } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { isPeerRegion, listedDatacenter } from '../../model/regions/listed-regions.ts';
+import { ChangedRights } from '../access/access.ts';
 import type { Identity } from '../access/identity.ts';
 import type { CompatOptions } from '../api-options.ts';
+import type { Call, Freshness } from '../call.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { parseFreshness, setIndexHeaders, valuesOf } from './requests.ts';
@@ -33,9 +35,8 @@ export function readListing<T>(
 ): Eventually<Built<T>> {
   // As in Consul, the lists below `agent/` ignore `dc`, `index` and `wait`.
   const [freshness, asked] = scope.of === 'agent' ? [] : [parseFreshness(request), scope.datacenter];
-  const shift = indexShiftOf(request.call.identity);
-  const longPoll = freshness?.longPoll && { ...freshness.longPoll, after: freshness.longPoll.after - shift };
-  return andThen(request.call.run(operations.listing, { scope, view }, { ...freshness, longPoll }), (listing) => {
+  return andThen(runListing(request.call, { scope, view }, freshness), (listing) => {
+    const shift = indexShiftOf(request.call.identity);
     const { value, index, stalenessMs } = listing as Listing<Built<T>>;
     const isNamed = asked !== undefined && isPeerRegion(asked);
     if (isNamed && !options.service.region(asked)) throw unknownRegion(options);
@@ -44,6 +45,21 @@ export function readListing<T>(
     setIndexHeaders(reply, { index: index + shift, stalenessMs }, Math.round(1_000 * Math.max(0, ...ages)));
     if (request.call.identity.readLimit) reply.header('x-consul-results-filtered-by-acls', 'true');
     return value;
+  });
+}
+
+/** Consul's clients report a failed query as an error, so a blocking query whose token changes responds with the new rights. */
+function runListing(
+  call: Call,
+  input: { readonly scope: ListingScope; readonly view: ListingView<unknown> },
+  freshness: Freshness | undefined,
+): Eventually<Listing<unknown>> {
+  if (!freshness?.longPoll) return call.run(operations.listing, input, freshness);
+  const longPoll = { ...freshness.longPoll, after: freshness.longPoll.after - indexShiftOf(call.identity) };
+  return Promise.resolve(call.run(operations.listing, input, { ...freshness, longPoll })).catch((error: unknown) => {
+    if (!(error instanceof ChangedRights)) throw error;
+    call.admit(operations.listing);
+    return call.run(operations.listing, input, { ...freshness, longPoll: undefined });
   });
 }
 

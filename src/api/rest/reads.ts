@@ -195,15 +195,17 @@ export function show<T extends object>(
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
 ): Eventually<void> {
-  // The change of a token takes no revision, but can change the result. A gateway knows only whether it is filtered.
+  // The change of a token takes no revision, but can change the result. A gateway knows only whether it is filtered,
+  // so it cannot confirm the copy of a filtered result.
   const visibility = visibilityOf(request.call.identity);
   const ofCaller =
     visibility === defaultVisibility ? Number(result.filtered ?? false) : checksumOfVisibility(visibility);
+  const canConfirm = visibility !== defaultVisibility || !result.filtered;
   const tag = entityTag(result.revision, question, ofCaller);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.
   reply.header('etag', tag).header('cache-control', 'no-cache');
-  if (namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
+  if (canConfirm && namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
   return sendJson(request, reply, body, json);
 }
 

@@ -102,7 +102,8 @@ export class Watching {
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
     const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
-    let startsOver = from !== undefined && from <= (options.visibilityRevision ?? -1);
+    // A client that asks for all changes since the founding holds no state from other rights.
+    let startsOver = from !== undefined && from > 0 && from <= (options.visibilityRevision ?? -1);
     const waiter = new WatchWaiter(watch, this.#context.facilities.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, consul, ages, options);

@@ -8,7 +8,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
     problem: null,
     title: 'A token gets a limit that a member of an earlier release would ignore',
     file: 'src/registry/token-rows.ts',
-    search: 'if (read_services) return 14;',
+    search: 'if (read_services) return limitedReadersLevel;',
     replacement: '',
     caughtBy: caughtIn('tokens'),
   },
