@@ -1,6 +1,7 @@
 /** A separate environment has all that a standard one has, so the tests of the standard ones must pass with its name too. */
 
 import { describe } from 'vitest';
+import { isLongRun } from './long-run.ts';
 
 const files = {
   development: ['views/reach-of-clients', 'views/why/leaders'],
@@ -14,6 +15,7 @@ const files = {
     'views/verdict/states',
     'views/verdict/facts',
     'views/why/leaders',
+    ...(isLongRun ? ['api/selector/interfaces', 'member/service/guarded-drains'] : []),
   ],
 };
 

@@ -44,7 +44,7 @@ describe('a listed id', () => {
     [undefined, preview, false],
     ['staging', preview, false],
     ['staging', separate, false],
-    [preview, 'staging', false],
+    [separate, 'staging', false],
     [preview, 'pr-13-on-staging', false],
     [separate, undefined, false],
   ];
@@ -59,6 +59,31 @@ describe('a listed id', () => {
       expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
     }
   });
+
+  test.each(['production', 'staging', separate, undefined] as const)(
+    'of a preview goes to a registration in %s, which inherits nothing and keeps the id',
+    (environment) => {
+      const machine = new Incidents();
+      const leaseOf = () => machine.state.catalog.find('billing', 'a')?.leaseId;
+      machine.apply(registering(environment));
+      const formerLease = leaseOf();
+      machine.stop('billing/a');
+      machine.apply(registering(preview));
+      const previewLease = leaseOf();
+      machine.apply({ type: 'set-maintenance', name: 'billing', id: 'a', draining: true });
+      const updatesRevision = machine.state.catalog.find('billing', 'a')?.revision;
+      expect(machine.apply({ ...registering(environment), updatesRevision }).result.type).toBe('refused');
+      const limited = { ...registering(environment), within: ['production', 'staging', separate] };
+      expect(machine.apply(limited).result).toMatchObject({ code: 'forbidden' });
+
+      expect(machine.apply({ ...registering(environment), leaseId: formerLease }).result.type).toBe('registered');
+      for (const leaseId of [previewLease, undefined])
+        expect(machine.apply({ ...registering(preview), leaseId }).result.type).toBe('refused');
+      const listed = machine.state.catalog.find('billing', 'a');
+      expect([listed?.registration.metadata.environment, listed?.maintenance]).toEqual([environment, undefined]);
+      expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
+    },
+  );
 
   test('is free for another environment once its instance has left', () => {
     const machine = new Incidents();
@@ -90,6 +115,10 @@ describe('a listed id', () => {
       const hosted = { ...registration(body.name, body.id, { ...body.metadata, environment }), ...own };
       expect(machine.apply({ ...registering(environment), registration: hosted }).result.type).toBe('registered');
     }
+    // The agent reports only the changes of its own instances.
+    machine.register(body.name, 'other', { environment: 'staging' });
+    const ofPreview = { ...registration(body.name, 'other', { ...body.metadata, environment: preview }), ...own };
+    expect(machine.apply({ ...registering(preview), registration: ofPreview }).result.type).toBe('refused');
   });
 });
 

@@ -5,7 +5,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { parseMeta } from '../../consul/definitions.ts';
 import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn, environmentKey } from '../../model/consul/meta.ts';
-import { baseOf, environmentProblem, isFurther, longName } from '../../model/environment-names.ts';
+import { environmentProblem, isFurther, longName } from '../../model/environment-names.ts';
 import type { InspectedContainer } from './engine.ts';
 import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 
@@ -72,19 +72,12 @@ export function withSharedLabels(wish: Wish, container: InspectedContainer): Wis
   const check = labelOf(container, 'check.http');
   const meta: Wish['meta'] = { ...(version && { version }), ...wish.meta, ...Object.fromEntries(entries) };
   const scheme = meta.secure === 'true' ? 'https' : 'http';
-  // An older member ignores a further environment, and without any environment the container would get production's calls.
-  const further = meta[environmentKey];
-  const forOlderMembers = further && { environment: standardOf(further) };
   return {
     ...wish,
     tags,
-    meta: { ...meta, ...forOlderMembers },
+    meta,
     checks: check ? [{ label: check, scheme }] : wish.checks,
   };
-}
-
-function standardOf(further: string): string {
-  return (baseOf(further) ?? further).replace(/-.*/, '');
 }
 
 const metaRules: ReadonlyMap<string, string> = new Map([

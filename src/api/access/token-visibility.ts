@@ -6,7 +6,7 @@ import type { Identity } from './identity.ts';
 /** Each request has an identity of its own, but the requests of one token share the objects with its limits. */
 const known = new WeakMap<object, Visibility>();
 
-/** Returns what the lookups of a caller see if they name no environment. A token names the environments that it is limited to. */
+/** Returns what the lookups of a caller see if they name no environment. A token names a further environment only if it has no other. */
 export function visibilityOf(identity: Identity): Visibility {
   const limits = identity.readLimit ?? identity.grants ?? identity.environments;
   if (!limits) return defaultVisibility;
@@ -24,5 +24,7 @@ function derived({ readLimit: limit, grants, environments }: Identity): Visibili
   const all = [...new Set(rules.flatMap((rule): readonly (string | undefined)[] => rule.environments ?? [undefined]))];
   const [first] = all;
   const defaultEnvironment = all.length === 1 && isFurther(first) ? (first as Environment) : undefined;
-  return naming(limit || defaultEnvironment ? { named: [], defaultEnvironment, limit } : defaultVisibility, all);
+  return naming(limit || defaultEnvironment ? { named: [], defaultEnvironment, limit } : defaultVisibility, [
+    defaultEnvironment,
+  ]);
 }

@@ -8,11 +8,13 @@ import { crossingOf, outsideEnvironments } from '../../model/access/environments
 import { refusalOutsideNode } from '../../model/access/node-limits.ts';
 import { asOutput, type CheckResult, maxChecks } from '../../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../../model/compat.ts';
+import { environmentIn } from '../../model/consul/meta.ts';
+import { displacesPreview, environmentRefusalError, refusalOfMove } from '../../model/environment-refusals.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../model/nodes/hosted.ts';
 import { agentCheckId } from '../../model/nodes/nodes.ts';
-import { refuseHosted } from '../../model/owners.ts';
+import { isHosted, refuseHosted } from '../../model/owners.ts';
 import type { Registration } from '../../model/records.ts';
 import type { InstanceKey, ServedOptions } from '../../model/service.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
@@ -57,7 +59,8 @@ export class ConsulAgent {
     const isReplaced = ({ check }: CheckDefinition) =>
       check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
     return this.#change('service', service.id, (before) => {
-      const kept = keepsChecks ? (before?.checks.filter((each) => !each.ofNode && !isReplaced(each)) ?? []) : [];
+      const inherits = keepsChecks && !displacesPreview(environmentIn(before?.meta), environmentIn(service.meta));
+      const kept = inherits ? (before?.checks.filter((each) => !each.ofNode && !isReplaced(each)) ?? []) : [];
       return complete(withChecks({ ...service, checks: kept }, service.checks));
     });
   }
@@ -88,6 +91,7 @@ export class ConsulAgent {
     let instance = before;
     if (!before || !isRegisteredAs(before, wanted)) {
       const isRenamed = before !== undefined && before.registration.name !== name;
+      if (isRenamed && !isHosted(before.registration)) refuseMove(before, wanted.body);
       const body = { ...wanted.body, name, ...(before && !isRenamed && leaseToReplace(hosted, before)) };
       try {
         await this.#compat.registerHosted({ ...wanted, body }, options);
@@ -254,6 +258,7 @@ export class ConsulAgent {
       const body = { ...mapped, name: this.#allowedName(mapped, service.name, before) };
       await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
+      if (isRenamed) refuseMove(before, body);
       try {
         await this.#compat.register(
           before && !isRenamed ? { ...body, lease_id: before.leaseId } : body,
@@ -345,6 +350,12 @@ export class ConsulAgent {
   #optionsFor(service: string): ServedOptions {
     return this.#caller.optionsFor(service, this.#options);
   }
+}
+
+/** A change of the name takes two writes, so the state machine cannot see that it moves an id to another environment. */
+function refuseMove({ registration }: Instance, { metadata }: Pick<Registration, 'metadata'>): void {
+  const refusal = refusalOfMove(registration, registration.metadata.environment, metadata.environment);
+  if (refusal) throw environmentRefusalError(refusal);
 }
 
 /** The request names only an id, so the caller may not know that the id belongs to another service. */

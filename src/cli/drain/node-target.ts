@@ -5,6 +5,7 @@
 
 import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
+import { isPreview } from '../../model/environment-names.ts';
 import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
@@ -133,7 +134,7 @@ export class NodeTarget implements RestartTarget {
     const { client, stopped } = this.#restart;
     const names = new Set<string>();
     for (const own of this.#before) {
-      if (isNodeInstance(own) || minimumOf([own], environmentOf(own)) > 0) continue;
+      if (isNodeInstance(own) || isPreview(environmentOf(own)) || minimumOf([own], environmentOf(own)) > 0) continue;
       const instances = await client.getInstances(own.name, {}, { signal: stopped });
       if (minimumOf(instances, environmentOf(own)) === 0) names.add(own.name);
     }

@@ -2,6 +2,7 @@
 
 import { isLoopback } from '../../base/loopback.ts';
 import { countOf, environmentOf, minimumOf } from '../../model/drains/guard.ts';
+import { minimumIn } from '../../model/drains/min-up.ts';
 import { workersOf } from '../../model/drains/servers.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
 import { agentCheckId, isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
@@ -67,6 +68,6 @@ function unguardedAt(node: InstanceRecord, records: readonly InstanceRecord[], r
     const ofService = records.filter(({ name }) => name === record.name);
     // The drain of one worker covers the others.
     if (workersOf(record, ofService).some((each) => !each.draining && each.id < record.id)) return false;
-    return requested > 0 || minimumOf(ofService, environmentOf(record)) > 0;
+    return minimumIn(environmentOf(record), requested) > 0 || minimumOf(ofService, environmentOf(record)) > 0;
   });
 }

@@ -1,3 +1,4 @@
+import { isFurther } from '../../model/environment-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CommandResult } from '../../model/machine.ts';
 import type { ReadResponse, ServedOptions } from '../../model/service.ts';
@@ -21,7 +22,7 @@ import {
   withoutRefused,
 } from '../../model/validation/source-requests.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
-import { sourcesLevel } from '../../registry/levels.ts';
+import { furtherEnvironmentsLevel, sourcesLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import { sourceRequestId } from './writes/request-ids.ts';
@@ -83,7 +84,8 @@ export class LocalSources implements SourceService {
     if (name === this.#context.settings.datacenter && this.#context.state.copies.of(name))
       throw sourceError(name, { type: 'source-refused', cause: 'lease-ended' });
     const refused: ItemRefusal[] = [];
-    const puts = withoutRefused(change.put, (each) => putOfInstance(name, each), refused);
+    const put = await this.#storable(change.put, options, refused);
+    const puts = withoutRefused(put, (each) => putOfInstance(name, each), refused);
     const quota = this.#parts.quotas.limit;
     const command = {
       type: 'change-source',
@@ -100,7 +102,7 @@ export class LocalSources implements SourceService {
       environments,
     } as const;
     // A remembered result would renew nothing, so a mere renewal ignores the idempotency key.
-    const requestId = isRenewal(command) ? undefined : sourceRequestId(change, options);
+    const requestId = isRenewal(command) ? undefined : sourceRequestId({ ...change, put }, options);
     const result = await this.#write(command, 'source-changed', options, requestId);
     for (const item of result.refused) {
       const { code: error, message } = refusedItemError(item, environments);
@@ -125,6 +127,22 @@ export class LocalSources implements SourceService {
       leader: this.#context.standing.leaderId,
       staleness_ms: this.#readiness.stalenessMs(options),
     };
+  }
+
+  /** Omits the instances that need a higher feature level, and adds them to `refused`. The holder sends them again later. */
+  async #storable(
+    put: ValidChange['put'],
+    options: ServedOptions,
+    refused: ItemRefusal[],
+  ): Promise<ValidChange['put']> {
+    const isTooNew = ({ metadata }: ValidChange['put'][number]) =>
+      this.#context.state.position.featureLevel < furtherEnvironmentsLevel && isFurther(metadata?.environment);
+    if (!put.some(isTooNew)) return put;
+    if (!this.#readiness.isServing) await this.#readiness.untilServing(options);
+    await this.#readiness.catchUp(options);
+    const message = 'A further environment works when all members run a release that has it. Upgrade all members.';
+    for (const { name, id } of put.filter(isTooNew)) refused.push({ name, id, error: 'service_unavailable', message });
+    return put.filter((each) => !isTooNew(each));
   }
 
   /** @param type the type of the result that the command has unless it is refused */

@@ -10,7 +10,7 @@ import { instanceLabel } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
-import { minUpOf } from './min-up.ts';
+import { minimumIn, minUpOf } from './min-up.ts';
 import { type Server, serversOf, workersOf } from './servers.ts';
 
 /** A header without `consul_name` counts as spelled like its native name. */
@@ -167,7 +167,7 @@ export function countOf(
 ): Shortfall {
   const environment = subject.metadata.environment ?? assumedEnvironment;
   const alike = spelledLike(subject, listed);
-  const minimum = Math.max(requested, minimumOf(alike, environment));
+  const minimum = Math.max(minimumIn(environment, requested), minimumOf(alike, environment));
   const instances = unit === 'servers' && countTogether(listed, environment, requested) ? listed : alike;
   const local = instances.filter((each) => isLocalIn(each, environment));
   const all = unit === 'servers' ? serversOf(local) : local.map((each) => ({ instances: [each], isReplaced: false }));

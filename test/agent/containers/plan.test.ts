@@ -84,11 +84,6 @@ test.each([
   expect(service?.metadata.environment).toBe(environment);
 });
 
-test('a member that knows no further environments gives a preview the environment of its base', () => {
-  const plan = planOf(running('a', { ...web, 'manifest.environment': 'a-on-development-b' }, one), { nodeAddress });
-  expect(plan).toMatchObject({ services: [{ body: { Meta: { environment: 'development' } } }] });
-});
-
 test.each([
   ['manifest.servce', 'web'],
   ['manifest.service', 'web, api'],

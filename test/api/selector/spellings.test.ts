@@ -18,7 +18,7 @@ import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.
 import { startMember } from '../dns/dns-member.ts';
 import { interfacesAt, numbersIn, openWays } from './ways.ts';
 
-const longNames = ['development', 'staging', 'production'] as const;
+const longNames = ['development', 'staging', 'production', 'staging-qa'] as const;
 const spellings = Object.entries({
   dev: 'development',
   Development: 'development',
@@ -27,6 +27,7 @@ const spellings = Object.entries({
   prod: 'production',
   Prod: 'production',
   PRODUCTION: 'production',
+  'Staging-QA': 'staging-qa',
 } as const);
 
 const plain = { version: '1.0.0', interfaces: { REST: 'http://192.0.2.1:80' } };
@@ -80,6 +81,7 @@ describe.each(spellings.map(([given, long], at) => ({ given, long, at })))('$giv
     const limited = token.token;
     const other = long === 'production' ? 'stage' : 'prod';
     expect((await send('POST', 'services', bodyOf('other', other), limited)).status).toBe(403);
+    const Meta = long === 'staging-qa' ? { manifest_environment: environment } : { environment };
     const writes: Record<string, (name: string) => Promise<unknown>> = {
       rest: (name) => send('POST', 'services', bodyOf(name, given), limited),
       gateway: (name) => send('POST', 'services', bodyOf(name, given), limited, apis.gateway),
@@ -87,7 +89,7 @@ describe.each(spellings.map(([given, long], at) => ({ given, long, at })))('$giv
         await apis.registry.register(bodyOf(name, other));
         return send('PATCH', `services/${name}/one`, { metadata: { environment } });
       },
-      consul: (Name) => send('PUT', 'agent/service/register', { Name, Port: 1, Meta: { environment } }, limited),
+      consul: (Name) => send('PUT', 'agent/service/register', { Name, Port: 1, Meta }, limited),
       async source(name) {
         const { lease_id } = (await send('PUT', `sources/${name}`, { kind: 'k', holder_id: '0123456789abcdef' })).body;
         return send('POST', `sources/${name}/changes`, {

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Environment } from '../../../src/model/records.ts';
 import { markOf, servedAs, servedAsKey } from '../../../src/model/served-as.ts';
 import { startMember } from '../../api/dns/dns-member.ts';
+import { call } from '../../harness/rest.ts';
 
 const preview = 'pr-12-on-staging';
 let running: Awaited<ReturnType<typeof startMember>>;
@@ -22,6 +23,31 @@ test("a preview with the id of staging's instance is told to use another id", as
     field: 'id',
     message: expect.stringMatching(/is listed in staging.*another id/),
   });
+});
+
+test("a new name in Consul's API moves an id only as a registration with the same name does", async () => {
+  const put = (Name: string, environment: string) =>
+    running.putToConsul('service/register', { Name, ID: 'web', Meta: { manifest_environment: environment } });
+  const listed = async () => (await call(running.url, 'GET', '/v1/agent/service/web')).body.Service;
+  await put('web-pr', preview);
+  await put('web-old', 'staging');
+  await put('web', 'staging');
+  await expect(put('web-pr', preview)).rejects.toThrow('is listed in staging');
+  expect(await listed()).toBe('web');
+});
+
+test.each([
+  [14, []],
+  [13, [{ id: 'k8s-b', error: 'service_unavailable' }]],
+])('at feature level %s, a preview does not keep a source from listing the others', async (featureLevel, refused) => {
+  const { member, stop } = await startMember(undefined, undefined, {}, { featureLevel });
+  onTestFinished(stop);
+  const { lease_id } = await member.sources.open({ name: 'k8s', kind: 'kubernetes', holder_id: '0123456789abcdef' });
+  const put = Object.entries({ 'k8s-a': 'staging', 'k8s-b': preview }).map(([id, environment]) => ({
+    ...{ name: 'web', id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata: { environment } },
+  }));
+  expect(await member.sources.change({ name: 'k8s', lease_id, put })).toMatchObject({ refused });
+  expect((await member.registry.getInstances('web', {})).value).toHaveLength(2 - refused.length);
 });
 
 test('simultaneous registrations cannot pass the limit of further environments', async () => {

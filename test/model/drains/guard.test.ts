@@ -60,6 +60,16 @@ test.each<[string, boolean, Instance[]]>([
   expect(shortfallOf(instances.map(newRecord), ['a']) === null).toBe(passes);
 });
 
+test.each([
+  ['development-ann', false],
+  ['pr-1-on-development', true],
+] as const)('the drain of the last instance in %s passes in spite of a minimum: %s', (environment, passes) => {
+  expect(shortfallOf([instance('a', { ...one, environment })], ['a']) === null).toBe(passes);
+  expect(shortfallOf([instance('a', { environment })], ['a'], 1) === null).toBe(passes);
+  const onOneNode = [instance('a', { ...one, environment }), instance('b', one)];
+  expect(shortfallOf(onOneNode, ['a', 'b'])?.environment).toBe(passes ? 'production' : environment);
+});
+
 function refusalOf(instances: readonly Instance[], ids: readonly string[], requested: number) {
   const shortfall = shortfallOf(instances, ids, requested);
   return shortfall && tooFewInstances(shortfall);

@@ -1,0 +1,58 @@
+/** Keeps the services of separate environments and previews from taking the place or the calls of other services. */
+
+import { environmentIn, standardEnvironmentIn } from '../../model/consul/meta.ts';
+import {
+  displacesPreview,
+  environmentRefusalError,
+  furtherEnvironmentsLevel,
+  refusalOfMove,
+} from '../../model/environment-refusals.ts';
+import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import type { ClusterStatus } from '../../model/service.ts';
+import type { MemberRequest } from '../member-link.ts';
+import type { OwnedService } from './definitions.ts';
+import type { Inventory } from './inventory.ts';
+import { type MemberCalls, RefusalError } from './member-calls.ts';
+import type { Slot } from './slot.ts';
+
+/**
+ * Returns the inventory to which a program's registration is added. The members cannot tell such a registration from an
+ * edited file or label, which they must accept.
+ * @throws RegistryError if the id must not move to the environment of the service
+ */
+export function withRoomFor(inventory: Inventory, { id, meta }: OwnedService): Inventory {
+  const listed = inventory.service(id);
+  if (!listed) return inventory;
+  const [from, to] = [environmentIn(listed.meta), environmentIn(meta)];
+  const refusal = refusalOfMove(listed, from, to);
+  if (refusal) throw environmentRefusalError(refusal);
+  return displacesPreview(from, to) ? inventory.withoutService(id) : inventory;
+}
+
+/** An older member ignores `Meta.manifest_environment`, and would give the service the calls of other environments. */
+export function needsNewerMembers(service: HostedInstance['service'] | undefined): boolean {
+  const [, given] = Object.entries(service ?? {}).find(([key]) => key.toLowerCase() === 'meta') ?? [];
+  const meta = Object.fromEntries(Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]));
+  return environmentIn(meta) !== standardEnvironmentIn(meta);
+}
+
+/**
+ * Asks for the feature level before a slot sends a service that `needsNewerMembers`. Below that level, the slot forgets the
+ * ends of such services, because they have never been listed.
+ * @throws RefusalError or NoMemberError
+ */
+export async function requireNewerMembers(
+  members: MemberCalls,
+  slot: Slot,
+  instance: HostedInstance | null,
+  sender: Pick<MemberRequest, 'token' | 'signal'>,
+): Promise<void> {
+  const { feature_level } = await members.send<ClusterStatus>({ method: 'GET', path: '/v1/cluster', ...sender });
+  if (feature_level >= furtherEnvironmentsLevel) return;
+  slot.endings = slot.endings.filter(({ service }) => !needsNewerMembers(service));
+  if (!needsNewerMembers(instance?.service)) return;
+  throw new RefusalError(
+    503,
+    `The environment of this service needs feature level ${furtherEnvironmentsLevel}, and the cluster has level ${feature_level}. Upgrade all members.`,
+  );
+}
