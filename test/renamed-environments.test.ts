@@ -15,7 +15,7 @@ const files = {
     'views/verdict/states',
     'views/verdict/facts',
     'views/why/leaders',
-    ...(isLongRun ? ['api/selector/interfaces', 'member/service/guarded-drains'] : []),
+    ...(isLongRun ? ['member/service/guarded-drains'] : []),
   ],
 };
 

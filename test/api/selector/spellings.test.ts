@@ -86,7 +86,8 @@ describe.each(spellings.map(([given, long], at) => ({ given, long, at })))('$giv
       rest: (name) => send('POST', 'services', bodyOf(name, given), limited),
       gateway: (name) => send('POST', 'services', bodyOf(name, given), limited, apis.gateway),
       async update(name) {
-        await apis.registry.register(bodyOf(name, other));
+        // Only an instance without an environment can move to a separate one.
+        await apis.registry.register({ ...bodyOf(name, other), ...(long === 'staging-qa' && { metadata: {} }) });
         return send('PATCH', `services/${name}/one`, { metadata: { environment } });
       },
       consul: (Name) => send('PUT', 'agent/service/register', { Name, Port: 1, Meta }, limited),
@@ -103,7 +104,7 @@ describe.each(spellings.map(([given, long], at) => ({ given, long, at })))('$giv
     };
     for (const [way, write] of Object.entries(writes)) {
       const response = await write(`${way}-${at}`);
-      const [found] = await ways.get(`services/${way}-${at}/instances`);
+      const [found] = await ways.get(`services/${way}-${at}/instances?include_environment=*`);
       expect(found?.metadata.environment, `${way}: ${JSON.stringify(response)}`).toBe(long);
     }
     const lock = await send('PUT', `locks/l${at}/claims/0123456789abcdef-${at}`, { environment }, limited);

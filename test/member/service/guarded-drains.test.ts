@@ -113,7 +113,7 @@ test('after a restart of the registry, drains wait until enough instances have r
 test('until all members are upgraded, a drain that needs the guard fails', async () => {
   const { clock, cluster, done, at, register, drain, drainNode, drained } = await started('c');
   for (const id of ['a', 'b', 'c']) await register(id, { min_up: 1 });
-  await register('free', { environment: 'staging' });
+  await register('free', { environment: 'development' });
   // Without a time to retry, a gRPC client reports that no member has responded.
   const upgrade = {
     code: 'service_unavailable',
@@ -180,7 +180,7 @@ test.each([true, false])(
 
 test('a caller who must not change one instance of a node changes none', async () => {
   const { host, drainNode, drained } = await started();
-  await host('db-1', service('cache', { environment: 'staging' }));
+  await host('db-1', service('cache', { manifest_environment: 'staging' }));
   await host('db-1', service('postgres'));
   await expect(drainNode('db-1', {}, { limitsFor: () => ['staging'] })).rejects.toMatchObject({ code: 'forbidden' });
   expect(await drained()).toEqual([]);
