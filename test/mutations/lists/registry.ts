@@ -305,7 +305,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'An old process registers again and takes the instance from a newer one',
     file: 'src/registry/local-instances.ts',
-    search: 'leaseId !== undefined && leaseId < before.leaseId)',
+    search: 'leaseId !== undefined && leaseId < earlier.leaseId)',
     replacement: 'leaseId !== undefined && leaseId < 0)',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'does not take the instance back' }],
   },
