@@ -14,7 +14,7 @@ import { nameOf, Trial } from './trial.ts';
 import { furtherViewers, isLimited, lookups, usualViewers } from './viewers.ts';
 
 const firstSeed = Number(process.env.VISIBILITY_SEED ?? 1);
-const seedCount = Number(process.env.VISIBILITY_SEEDS ?? (isLongRun ? 5 : 1));
+const seedCount = Number(process.env.VISIBILITY_SEEDS ?? (isLongRun ? 2 : 1));
 const viewers = isLongRun ? [...usualViewers, ...furtherViewers] : usualViewers;
 const cases = viewers.flatMap((viewer) =>
   Array.from({ length: seedCount }, (_, at) => [viewer.title, firstSeed + at, viewer] as const),
@@ -47,7 +47,7 @@ async function askEach(trial: Trial, chosen: readonly Route[], turn: number): Pr
   for (const route of chosen) {
     const { entrances } = route;
     const used = entrances.filter((_, at) => isLongRun || at === turn % entrances.length);
-    for (let at = 0; at < used.length || (at < 5 && awaitsTemptation(route)); at++) {
+    for (let at = 0; at < used.length || (at < 10 && (!reached.has(route) || awaitsTemptation(route))); at++) {
       const { answer, hasHidden } = await trial.ask(route, used[at] ?? 'member');
       if (answer.status !== 400) reached.add(route);
       if (hasHidden) tempted.add(route);

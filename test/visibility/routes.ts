@@ -224,7 +224,9 @@ function consulRoute({ method, path, operation }: { method: string; path: string
         body: consulBodyOf(path, topic),
       };
       const agent = (method === 'GET' && query.get('agent')) || undefined;
-      return overHttp(request, { service: ofService && !isOfAgent ? life.name : undefined, agent });
+      // Consul's API has no service `manifest-agent`, so everybody gets an empty list for that name.
+      const isNamed = ofService && !isOfAgent && life.kind !== 'node';
+      return overHttp(request, { service: isNamed ? life.name : undefined, agent });
     },
   };
 }

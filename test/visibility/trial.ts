@@ -81,7 +81,9 @@ export class Trial {
     // The refusal of a write says where a taken id is, if the viewer may write its service.
     const taken = isRead ? [] : this.history.lives.filter((life) => life.id === topic.life.id && life.name === 'web');
     const allowed = probe.text + taken.map(({ environment, node }) => `${environment} ${node}`).join();
-    if (isLimited(viewer) || lookups.includes(name)) this.#search(what, answer, allowed);
+    if (isLimited(viewer)) this.#search(what, answer, allowed);
+    // MCP adds verdicts to some lookups, and verdicts show all environments.
+    else if (lookups.includes(name)) this.#search(what, partToCompare(route, answer), allowed);
     if (this.#mustRefuse(probe, isReport)) {
       // A request that is invalid for everybody may be refused for that reason.
       const isInvalid = answer.status === 400 && ofAdmin?.status === 400;
