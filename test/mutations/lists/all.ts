@@ -7,6 +7,7 @@ import { clientPartitionMutations } from './client-partitions.ts';
 import { fleetMutations } from './fleet.ts';
 import { furtherEnvironmentMutations } from './further-environments.ts';
 import { healingMutations } from './healing.ts';
+import { hiddenInstanceMutations } from './hidden-instances.ts';
 import { limitedTokenMutations } from './limited-tokens.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
@@ -55,6 +56,7 @@ const layers = [
   clientPartitionMutations,
   apiMutations,
   limitedTokenMutations,
+  hiddenInstanceMutations,
   storageMutations,
   massRestartMutations,
   typescriptClientMutations,
