@@ -19,7 +19,8 @@ export interface ApiResponse {
 }
 
 /** The simulated cluster needs no tokens. */
-const anybody: Pick<Permissions, 'refusalToChange' | 'optionsFor'> = {
+const anybody: Pick<Permissions, 'identity' | 'refusalToChange' | 'optionsFor'> = {
+  identity: { kind: 'anonymous', name: 'anonymous' } as Permissions['identity'],
   refusalToChange: () => null,
   optionsFor: (_service, options) => options,
 };
@@ -66,7 +67,7 @@ export async function resolveAt({ registry }: Member, packet: Buffer): Promise<B
   const run = (_: unknown, read: { scope: ListingScope; view: ListingView<unknown> }, options: ServedOptions) =>
     registry.compat.listing(read.scope, read.view, options);
   const cluster = { datacenter, hasRegion: () => false, memberAddresses: () => [] };
-  const response = await respond(query, { run, identity: {} } as unknown as Call, cluster);
+  const response = await respond(query, { run, identity: anybody.identity } as unknown as Call, cluster);
   // The responder draws the first record with `Math.random`, which no seed decides.
   return encodeResponse(query, { ...response, first: 0 });
 }
