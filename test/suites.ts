@@ -42,6 +42,7 @@ export const searches: readonly string[] = [
   'storage/every-byte',
   'storage/leveldb-tables',
   'storage/random-log',
+  'visibility/property',
 ];
 
 /** Returns the tests that lie directly in a folder, without the searches and the isolated files. */
@@ -260,6 +261,8 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['simulation/fleet/stories', 'simulation/fleet/calls'],
     knownBug: null,
   },
+  { file: 'process/previews/chain', coveredBy: ['visibility/property', 'client-cases/environment'], knownBug: null },
+  { file: 'process/limited-token', coveredBy: ['visibility/property', 'api/access/filtered-reads'], knownBug: null },
   { file: 'process/dev-regions', coveredBy: ['cli/dev/dev-regions', 'process/start-stop'], knownBug: null },
   {
     file: 'process/docker',
@@ -349,7 +352,7 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['process/setup/setup', 'agent/enrolled-machine'],
     knownBug: null,
   },
-  ...['agent', 'by-name', 'chart', 'clients', 'data', 'surface', 'syncs'].map((name) => ({
+  ...['agent', 'by-name', 'chart', 'clients', 'data', 'surface', 'syncs', 'visibility'].map((name) => ({
     file: `process/released-packages/${name}`,
     coveredBy: ['process/released-data', 'process/first-release', 'process/migration', 'proto/proto'],
     knownBug: null,
