@@ -8,9 +8,9 @@ import type { System } from './systems/system.ts';
 const quietMs = 6_000;
 
 /** Release 0.6.0 postpones a snapshot for up to this long after a start. */
-const leastMs = 15_000;
+const minMs = 15_000;
 
-export const calmMethod = `A cluster of Manifest is calm when no member has written its history or a snapshot for ${quietMs / 1_000} s, and at least ${leastMs / 1_000} s have passed since all members responded.`;
+export const calmMethod = `A cluster of Manifest is calm when no member has written its history or a snapshot for ${quietMs / 1_000} s, and at least ${minMs / 1_000} s have passed since all members responded.`;
 
 /**
  * Waits until the members have done the work that they have postponed after a restart.
@@ -24,6 +24,6 @@ export async function untilCalm(system: System, respondedMs: number, signal: Abo
   // The files without an extension are notes, which a calm member writes too.
   const dataIn = (folder: string) => readdirSync(folder).flatMap((name) => (extname(name) ? join(folder, name) : []));
   const lastWriteMs = () => Math.max(...folders.flatMap(dataIn).map(writtenMs));
-  while (performance.now() < respondedMs + leastMs || Date.now() < lastWriteMs() + quietMs)
+  while (performance.now() < respondedMs + minMs || Date.now() < lastWriteMs() + quietMs)
     await sleep(250, undefined, { signal });
 }

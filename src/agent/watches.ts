@@ -32,7 +32,7 @@ const readTimeoutMs = 1.25 * waitSeconds * 1_000;
 const firstBackoffMs = 500;
 const maxBackoffMs = 15_000;
 /** This keeps a watch from spinning if responses arrive at once without a change. */
-const leastRepeatMs = 250;
+const minRepeatMs = 250;
 
 interface Result {
   /** The text of `X-Consul-Index`. */
@@ -103,7 +103,7 @@ async function follow(running: Running, agent: URL, options: AgentWatchOptions):
     failures = 0;
     index = result.index;
     if (result.json === handled) {
-      const restMs = startedMs + leastRepeatMs - facilities.monotonicMs();
+      const restMs = startedMs + minRepeatMs - facilities.monotonicMs();
       if (restMs > 0) await sleep(facilities, restMs, signal);
       continue;
     }

@@ -30,7 +30,7 @@ const shortestSafeToken = 16;
 const oldestSupportedNode = 22;
 
 /** The limits in docs/limits.md keep a member from running out of memory only if its heap is at least this large. */
-const leastHeapMiB = 256;
+const minHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
@@ -98,9 +98,9 @@ export function warningsOf(
       `max-state-bytes: this member can run out of memory before the quota is reached; set it to ${processBudget.state} or less, or raise --max-old-space-size`,
     );
   }
-  if (heapBytes < leastHeapMiB * 2 ** 20) {
+  if (heapBytes < minHeapMiB * 2 ** 20) {
     warnings.push(
-      `the heap is smaller than ${leastHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${leastHeapMiB} or more`,
+      `the heap is smaller than ${minHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${minHeapMiB} or more`,
     );
   }
   if (storage === 'memory')

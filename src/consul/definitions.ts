@@ -22,7 +22,7 @@ export interface ConsulDefinition extends Omit<ConsulService, 'checks'> {
   readonly checks: readonly CheckDefinition[];
 }
 
-const leastRemovalSeconds = 60;
+const minRemovalSeconds = 60;
 const defaultTimeoutSeconds = 10;
 const maxIdCharacters = 256;
 
@@ -203,7 +203,7 @@ export function parseCheckDefinition(fields: Fields, id: string, name: string, o
   const check = {
     ...parseProbe(fields),
     id,
-    remove_after: removal ? Math.max(removal, leastRemovalSeconds) : undefined,
+    remove_after: removal ? Math.max(removal, minRemovalSeconds) : undefined,
   };
   return { check, name, notes: outer.text('Notes'), status: parseStatus(outer.text('Status') || 'critical') };
 }

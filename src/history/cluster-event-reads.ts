@@ -41,7 +41,7 @@ export function concerns(
 export class ClusterEventCursor {
   readonly #events: () => readonly ClusterEvent[];
   #number: number;
-  #leastRevision = 0;
+  #minRevision = 0;
 
   /**
    * @param from if set, the cursor begins at the first event with at least this revision; otherwise it takes only new events
@@ -53,7 +53,7 @@ export class ClusterEventCursor {
 
   /** Notes that the watch has jumped to a revision. No later event may report a lower revision to its client. */
   jumpedTo(revision: number): void {
-    this.#leastRevision = revision;
+    this.#minRevision = revision;
   }
 
   /** Returns the events that the watch has not delivered, and that happened before the change after `position`. */
@@ -63,6 +63,6 @@ export class ClusterEventCursor {
     if (next === events.length || (events[next]?.revision ?? 0) > position) return [];
     const due = events.slice(next).filter(({ revision }) => revision <= position);
     this.#number = due.at(-1)?.number ?? this.#number;
-    return due.map((event) => ({ type: 'cluster', revision: Math.max(event.revision, this.#leastRevision), event }));
+    return due.map((event) => ({ type: 'cluster', revision: Math.max(event.revision, this.#minRevision), event }));
   }
 }

@@ -7,7 +7,7 @@ import {
   hasMostlyFailed,
   isRepeated,
   isSameLink,
-  leastFailures,
+  minFailures,
   type PeriodKind,
   type StoredCallReport,
 } from '../model/causes/call-reports.ts';
@@ -93,9 +93,9 @@ export class FailingPeriods {
   note(callReport: StoredCallReport): void {
     const { calls, failures, failure } = callReport;
     // A caller repeats a few failures in a row in its next reports, which does not make them last.
-    if (failures < calls || failures >= leastFailures) this.#byKind.some.note(callReport, 'some');
+    if (failures < calls || failures >= minFailures) this.#byKind.some.note(callReport, 'some');
     // An instance that stops for a release can fail the connections of one report. No outage begins with that.
-    const isClear = failures >= leastFailures && failure !== 'connection' && failure !== 'reset';
+    const isClear = failures >= minFailures && failure !== 'connection' && failure !== 'reset';
     if (!hasMostlyFailed(callReport) || !(isClear || isRepeated(callReport))) return;
     this.#byKind.instance.note(callReport, 'instance');
     this.#byKind.service.note(callReport, 'service');

@@ -159,10 +159,10 @@ export interface CompatService {
   /** Returns the remote sources of all peer regions in this member's own state, the nearest one first. */
   regions(): readonly SourceRecord[];
   /**
-   * Adds a follower, until `options.signal` is aborted.
+   * Adds a subscriber, until `options.signal` is aborted.
    * @throws RegistryError `service_unavailable` if this member cannot serve stale reads
    */
-  follow(follower: Subscriber, options: ServedOptions): Promise<Following>;
+  follow(subscriber: Subscriber, options: ServedOptions): Promise<Following>;
   /**
    * Finds an instance by a key from `consulKey`. A stale read asks the leader only if this member does not know the
    * instance.

@@ -47,9 +47,9 @@ function* shaping(services: readonly ServiceNode[]): Sliced<GraphShape> {
   const requiredBy = new Map<string, string[]>();
   const next = new Map<string, readonly string[]>();
   const total = services.reduce((sum, { dependencies }) => sum + dependencies.length, 0);
-  const mostOfEach = total > maxEdges ? Math.ceil(maxEdges / services.length) : total;
+  const maxPerService = total > maxEdges ? Math.ceil(maxEdges / services.length) : total;
   for (const { name, dependencies: all } of services) {
-    const dependencies = all.slice(0, mostOfEach);
+    const dependencies = all.slice(0, maxPerService);
     if (slice.isOver(1 + dependencies.length)) yield;
     for (const to of dependencies) {
       edges.push({ from: name, to });

@@ -13,7 +13,7 @@ export interface Deadline {
    * The shortest time from a heartbeat to the next deadline. A heartbeat can make the deadline earlier, for example
    * from a removal to `unhealthy`, but never closer than this.
    */
-  readonly leastMs: number;
+  readonly minMs: number;
   /** True if no heartbeat can move the deadline, so a lost heartbeat is no reason to wait. */
   readonly isFinal?: boolean;
 }
@@ -22,19 +22,19 @@ export interface Deadline {
 export function deadline(instance: InstanceHeader): Deadline {
   const { leaseRenewedAtMs, lastHeartbeatIndex: heartbeatIndex } = instance;
   const { unhealthy_after, remove_after } = instance.registration.ttl;
-  const leastMs = unhealthy_after * 1_000;
+  const minMs = unhealthy_after * 1_000;
   if (instance.checks || instance.registration.permanent || instance.registration.source) {
     const position = positionOfTtl(instance.registration);
     const isRunning = position >= 0 && instance.checks?.[position]?.status !== 'critical';
     return isRunning
-      ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
-      : { to: 'removed', atLeaseMs: removalByCheck(instance, position), heartbeatIndex, leastMs };
+      ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + minMs, heartbeatIndex, minMs }
+      : { to: 'removed', atLeaseMs: removalByCheck(instance, position), heartbeatIndex, minMs };
   }
   // An `unknown` instance keeps its status, and is only presumed to be unhealthy. The cluster was down, so the instance
   // gets all of `remove_after` to report.
   return isTakenAsUp(instance)
-    ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
-    : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, heartbeatIndex, leastMs };
+    ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + minMs, heartbeatIndex, minMs }
+    : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, heartbeatIndex, minMs };
 }
 
 /**
@@ -43,12 +43,12 @@ export function deadline(instance: InstanceHeader): Deadline {
  */
 export function deadlineOfBare(lease: BareLease, marginMs: number): Deadline {
   const { lifeMs, renewedAtMs, renewedIndex } = lease;
-  const leastMs = lifeMs ?? Number.POSITIVE_INFINITY;
+  const minMs = lifeMs ?? Number.POSITIVE_INFINITY;
   return {
     to: 'removed',
-    atLeaseMs: renewedAtMs + leastMs + marginMs,
+    atLeaseMs: renewedAtMs + minMs + marginMs,
     heartbeatIndex: renewedIndex,
-    leastMs,
+    minMs,
     isFinal: !isRenewable(lease),
   };
 }

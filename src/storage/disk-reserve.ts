@@ -1,5 +1,5 @@
 /** Even a small registry needs this much for its log, its next snapshot and its newest history. */
-const leastReserveBytes = 256 * 1024 ** 2;
+const minReserveBytes = 256 * 1024 ** 2;
 
 /**
  * Returns the reserve: the free space that the data disk needs for the log and the next snapshot. Backups and the history
@@ -7,5 +7,5 @@ const leastReserveBytes = 256 * 1024 ** 2;
  * still exists, and until then both the state and the log can grow by half of a snapshot.
  */
 export function diskReserveBytes(snapshotBytes: number): number {
-  return Math.max(leastReserveBytes, 2 * snapshotBytes);
+  return Math.max(minReserveBytes, 2 * snapshotBytes);
 }

@@ -66,7 +66,7 @@ export class MemoryNetwork {
   /**
    * Decides the delivery of each message on a link that is not cut. By default, a message arrives once, without delay.
    */
-  fate: DeliveryRule = () => [0];
+  deliveryRule: DeliveryRule = () => [0];
 
   /** @param after runs `deliver` once, `delayMs` from now and never within the call; equal delays keep their order */
   constructor(after: (delayMs: number, deliver: () => void) => void) {
@@ -125,7 +125,7 @@ export class MemoryNetwork {
       return false;
     }
 
-    for (const delayMs of this.fate(from, to, message)) {
+    for (const delayMs of this.deliveryRule(from, to, message)) {
       traffic.messages++;
       traffic.bytes += bytes.length;
       this.#after(delayMs, () => {

@@ -18,7 +18,7 @@ const maxRegions = 10;
  * A region counts as failed only if this many services are affected. One failed service and its dependent say nothing
  * about the region.
  */
-const leastServices = 3;
+const minServices = 3;
 
 /**
  * A region counts as failed if its share of surviving instances is at most this fraction of the share in the other
@@ -99,7 +99,7 @@ export class FailedRegions {
       const leftElsewhere = allLeft - left;
       const shareElsewhere = leftElsewhere / (leftElsewhere + allFailed - instances);
       // The region is not the cause if there are no other regions, or if they do just as badly.
-      if (services.size < leastServices || leftElsewhere === 0) continue;
+      if (services.size < minServices || leftElsewhere === 0) continue;
       if (left / (left + instances) > shareElsewhere * greatestShareOfOthers) continue;
       // The start time is the median, because the first instance may have failed long before, for another reason.
       const sorted = yield* sorting(timesMs, (one, other) => one - other);

@@ -7,7 +7,7 @@ import { nodeNameOf } from '../model/nodes/nodes.ts';
 import { append } from './verdict/calls.ts';
 
 /** Fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
-const leastApart = 3;
+const minGroupSize = 3;
 
 /**
  * If only the responses are lost, an agent tries one member after another, and its heartbeats still arrive on the
@@ -29,11 +29,11 @@ export function* groupingSilent(instances: readonly Instance[]): Sliced<SilentGr
   for (const together of yield* splittingByTime(instances)) {
     const group = yield* summarizing(together);
     const { services, nodes, hosts } = group;
-    const hasManyHosts = (hosts.includes(undefined) ? together : hosts).length >= leastApart;
+    const hasManyHosts = (hosts.includes(undefined) ? together : hosts).length >= minGroupSize;
     if (
-      services.size >= leastApart ||
+      services.size >= minGroupSize ||
       (hasManyHosts && services.size > 1) ||
-      (nodes.size > 1 && together.length >= leastApart)
+      (nodes.size > 1 && together.length >= minGroupSize)
     ) {
       groups.push(group);
       continue;

@@ -22,7 +22,7 @@ import type { StepReport } from './step.ts';
 import type { Traffic, TrafficCounts } from './traffic.ts';
 
 /** Less than this a step means that nothing could have gone wrong: such a run shows nothing. */
-const leastPerStep = { acknowledgedWrites: 20, reads: 10, renewals: 10, looks: 5 };
+const minPerStep = { acknowledgedWrites: 20, reads: 10, renewals: 10, looks: 5 };
 
 /** A run fails if the history checker leaves more than this share of all instances undecided. */
 const undecidedShareMax = 0.01;
@@ -61,8 +61,8 @@ export function thinness(
   const happened = new Set(steps.flatMap(({ faults }) => faults));
   const had = { ...counts, ...leases };
   const reasons = expected.filter(({ name }) => !happened.has(name)).map(({ name }) => `${name} never happened`);
-  for (const [what, least] of Object.entries(leastPerStep)) {
-    const found = had[what as keyof typeof leastPerStep];
+  for (const [what, least] of Object.entries(minPerStep)) {
+    const found = had[what as keyof typeof minPerStep];
     if (found < least * steps.length) reasons.push(`too thin: ${found} ${what} in ${steps.length} steps`);
   }
   if (steps.length === 0) reasons.push('no fault was brought about');

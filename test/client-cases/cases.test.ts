@@ -182,14 +182,14 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     ['as long as overloaded members ask', '2', 2_000],
     // Only proxies send a date.
     ['a second if they name a date', 'Wed, 23 Dec 2026 12:00:00 GMT', 1_000],
-  ])('waits %s', async (_title, retryAfter, leastMs) => {
+  ])('waits %s', async (_title, retryAfter, minMs) => {
     const { members, driver } = await begin('list', 3, ({ member }, earlier) =>
       at(earlier, member).length === 0 ? refusal(503, 'service_unavailable', { 'retry-after': retryAfter }) : empty,
     );
     expect(await driver.prints('the list')).toEqual([]);
     const accepted = members.seen.at(-1) as SeenRequest;
     const refused = at(members.seen, accepted.member)[0] as SeenRequest;
-    expect(accepted.atMs - refused.atMs).toBeGreaterThanOrEqual(leastMs);
+    expect(accepted.atMs - refused.atMs).toBeGreaterThanOrEqual(minMs);
   });
 
   test('fails without a second attempt if all members ask for more time than the call has', async () => {

@@ -2,9 +2,10 @@ import type { MemoryCluster } from './memory-cluster.ts';
 
 /** Makes a follower lag: it hears its leader, but learns of no new entries until the returned function is called. */
 export function withholdLog({ network }: MemoryCluster, id: string): () => void {
-  const { fate } = network;
-  network.fate = (from, to, message) => (to === id && message.type === 'append-request' ? [] : fate(from, to, message));
+  const { deliveryRule } = network;
+  network.deliveryRule = (from, to, message) =>
+    to === id && message.type === 'append-request' ? [] : deliveryRule(from, to, message);
   return () => {
-    network.fate = fate;
+    network.deliveryRule = deliveryRule;
   };
 }

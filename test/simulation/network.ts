@@ -90,7 +90,7 @@ export class SimulatedNetwork {
     this.#random = random;
     this.#settings = settings;
     this.#network = new MemoryNetwork((delayMs, deliver) => void world.after(delayMs, deliver));
-    this.#network.fate = (from, to, message) => this.#fateOf(from, to, message);
+    this.#network.deliveryRule = (from, to, message) => this.#delaysOf(from, to, message);
   }
 
   link(from: NodeId, to: NodeId): LinkCondition {
@@ -154,7 +154,7 @@ export class SimulatedNetwork {
     this.#stranger.send(to, message);
   }
 
-  #fateOf(from: NodeId, to: NodeId, message: PeerMessage): readonly number[] {
+  #delaysOf(from: NodeId, to: NodeId, message: PeerMessage): readonly number[] {
     const link = this.#links.get(from, to);
     this.counts.sent++;
     if (message.type === 'append-response' && !message.accepted) this.#refused(from, to, link);

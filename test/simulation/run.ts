@@ -106,7 +106,7 @@ const operatorRuns = {
 } as const;
 
 /** Below these a run has shown nothing, and fails. */
-const leastTraffic = { acknowledgedWrites: 5, reads: 3, faults: 1 } as const;
+const minTraffic = { acknowledgedWrites: 5, reads: 3, faults: 1 } as const;
 
 /** The phase with faults ends after this many events: one busy world must not cost as much as fifty others. */
 const maxEvents = 10_000;
@@ -200,7 +200,7 @@ class Run {
     await this.#pass(4 * settings.electionTimeoutMs);
     this.#faults.begin();
     await this.#pass(this.#scenario.durationMs, () => {
-      return this.#world.events - this.#uncountedEvents >= maxEvents && this.#faults.total >= leastTraffic.faults;
+      return this.#world.events - this.#uncountedEvents >= maxEvents && this.#faults.total >= minTraffic.faults;
     });
     this.#faults.end();
     const majority = this.#random.shuffled(this.#cluster.machines).slice(0, this.#cluster.quorum);
@@ -408,9 +408,9 @@ class Run {
     const { acknowledgedWrites, counts } = this.#ledger;
     const { total: faults } = this.#faults;
     const isThin =
-      acknowledgedWrites < leastTraffic.acknowledgedWrites ||
-      counts.reads < leastTraffic.reads ||
-      faults < leastTraffic.faults;
+      acknowledgedWrites < minTraffic.acknowledgedWrites ||
+      counts.reads < minTraffic.reads ||
+      faults < minTraffic.faults;
     if (isThin) {
       this.#world.violate(
         'too-thin',

@@ -88,7 +88,7 @@ describe('a network in memory', () => {
   });
 
   it('loses what is under way when it is cut', () => {
-    network.fate = () => [100];
+    network.deliveryRule = () => [100];
     a.transport.send('b', numbered(1));
     time.pass(50);
     network.cut('a', 'b');
@@ -97,11 +97,11 @@ describe('a network in memory', () => {
     expect(a.heard.unreachablePeers).toStrictEqual(['b']);
   });
 
-  it('drops, delays, repeats and reorders as its fate decides', () => {
-    const fates = [[], [10], [5, 20], [0]];
-    network.fate = (from, to, message) => {
+  it('drops, delays, repeats and reorders as its delivery rule decides', () => {
+    const delays = [[], [10], [5, 20], [0]];
+    network.deliveryRule = (from, to, message) => {
       expect([from, to, message.type]).toStrictEqual(['a', 'b', 'read-index-request']);
-      return fates[message.type === 'read-index-request' ? message.context : 0] ?? [];
+      return delays[message.type === 'read-index-request' ? message.context : 0] ?? [];
     };
     for (const number of upTo(4)) a.transport.send('b', numbered(number));
     time.pass(0);
@@ -115,7 +115,7 @@ describe('a network in memory', () => {
   });
 
   it('loses what was under way to a process that another one has replaced', async () => {
-    network.fate = () => [100];
+    network.deliveryRule = () => [100];
     a.transport.send('b', numbered(1));
     await b.transport.close();
     const reborn = await members.start('b');

@@ -9,7 +9,7 @@ const staleLeaderMs = 2_000;
 export const unconfirmedMs = lockReadsFailSeconds * 1_000 - staleLeaderMs;
 
 /** Even during an outage, a read gets this long, so that it can find that the outage is over. */
-const leastMs = 1_000;
+const minMs = 1_000;
 
 /** A program that reads again within this time has been following its key all along. */
 const gapMs = 3_000;
@@ -53,7 +53,7 @@ export class LockGuard {
       if (leftMs > 0) cancel = facilities.after(leftMs, check);
       else failing.abort(new Error('no member with a leader is in reach'));
     };
-    let cancel = facilities.after(leastMs, check);
+    let cancel = facilities.after(minMs, check);
     return {
       signal: failing.signal,
       end: (isServed) => {

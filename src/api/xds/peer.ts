@@ -35,12 +35,12 @@ export function peerOf(node: ClientNode | null): XdsPeer {
 }
 
 /** Prepares a client's text for a log or a terminal: it has a limited length, no control characters, and not the token. */
-export function shownText(text: string, token: string | undefined, mostCharacters: number): string {
+export function shownText(text: string, token: string | undefined, maxCharacters: number): string {
   const withoutToken = token === undefined ? text : text.replaceAll(token, '…');
-  return shortened(withoutToken.slice(0, mostCharacters).replace(/\p{Cc}/gu, ' '), mostCharacters);
+  return shortened(withoutToken.slice(0, maxCharacters).replace(/\p{Cc}/gu, ' '), maxCharacters);
 }
 
 /** The result is a copy, because V8 keeps the whole text in memory as long as a slice of it exists. */
-function shortened(text: string, mostCharacters: number): string {
-  return Buffer.from(text.slice(0, mostCharacters)).toString();
+function shortened(text: string, maxCharacters: number): string {
+  return Buffer.from(text.slice(0, maxCharacters)).toString();
 }

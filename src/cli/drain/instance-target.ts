@@ -89,7 +89,7 @@ export class InstanceTarget implements RestartTarget {
     return this.#process.leftovers;
   }
 
-  get leastReturnMs(): number {
+  get minReturnMs(): number {
     return Math.max(this.#latest ? proofMsOf(this.#latest) : 0, this.#restart.stayUpMs);
   }
 

@@ -70,7 +70,7 @@ export class NodeTarget implements RestartTarget {
     this.run = new Run(restart.facilities, (update) => restart.client.setNodeMaintenance({ node, ...update }));
   }
 
-  get leastReturnMs(): number {
+  get minReturnMs(): number {
     return Math.max(shutdownMs, this.#restart.stayUpMs, ...this.#before.map(proofMsOf));
   }
 

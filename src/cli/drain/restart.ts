@@ -176,7 +176,7 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
 
 /** A short `--wait` must still leave a working instance the time to start, and to prove that it works. */
 function returnLimitMsOf({ patience, target }: Restart): number {
-  return Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);
+  return Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.minReturnMs);
 }
 
 function warningsOf({ target, isForced }: Restart): readonly string[] {

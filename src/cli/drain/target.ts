@@ -71,7 +71,7 @@ export interface RestartTarget {
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
-  readonly leastReturnMs: number;
+  readonly minReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */
   drain(): Promise<'draining' | 'unregistered'>;
   /** Returns the reason of the target's latest crash since its drain, if it had one. */

@@ -10,7 +10,7 @@ const responsesInRate = 30;
 const brokenRate = 0.8;
 
 /** Working siblings count as failing at this rate, so a single failure proves nothing. */
-const leastRate = 0.01;
+const minRate = 0.01;
 
 /** If the siblings work, three failures in a row reach this evidence. */
 const enoughEvidence = 11;
@@ -42,7 +42,7 @@ export class CusumTest {
   /** @returns whether the instance has failed, and one more failure could make the evidence enough */
   note(own: Evidence, hasFailed: boolean): boolean {
     if (!hasFailed && own.rate === 0) return false;
-    const usual = Math.min(brokenRate, Math.max(leastRate, this.#rateBeside(own)));
+    const usual = Math.min(brokenRate, Math.max(minRate, this.#rateBeside(own)));
     const step = Math.log(hasFailed ? brokenRate / usual : (1 - brokenRate) / (1 - usual));
     own.sum = Math.min(maxEvidence, Math.max(0, own.sum + step));
     const moved = own.rate + (Number(hasFailed) - own.rate) / responsesInRate;

@@ -9,8 +9,8 @@ import {
   type CallingService,
   type CallReport,
   type InstanceCalls,
-  leastFailures,
   maxReportedInstances,
+  minFailures,
   reportEveryMs,
 } from '../../model/causes/call-reports.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -82,7 +82,7 @@ class Tally {
   }
 
   repeats(nowMs: number): boolean {
-    return this.#carried >= leastFailures && nowMs < this.#repeatsUntilMs;
+    return this.#carried >= minFailures && nowMs < this.#repeatsUntilMs;
   }
 
   /** Returns the counts for a report, and begins those of the next report. */

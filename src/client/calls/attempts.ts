@@ -36,7 +36,7 @@ const defaultDiscoverEveryMs = 60_000;
  * another connection: a load balancer may have dropped an idle one without closing it.
  */
 const attemptShare = 0.5;
-export const leastAttemptMs = 250;
+export const minAttemptMs = 250;
 
 /** A member ends a long poll a little late, so that many of them do not return at once. */
 export const shareOfWait = 1.1;
@@ -201,7 +201,7 @@ export class Attempts {
       if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
       if (rules.outlivesClose ? this.#isDisconnected : this.#closing.signal.aborted) throw closedError();
       // A write that is sent in the last moment would only have an unknown outcome.
-      const mayWaitMs = Math.max(0, deadlineMs - this.nowMs() - leastAttemptMs);
+      const mayWaitMs = Math.max(0, deadlineMs - this.nowMs() - minAttemptMs);
       if (!isUnlimited && !(await this.#limit.enter(mayWaitMs, stop))) {
         if (last === null && !stop.aborted) throw busyError();
         break;
@@ -271,7 +271,7 @@ export class Attempts {
 
   /** How long one attempt may take if a call has `leftMs` left. */
   attemptMs(leftMs: number): number {
-    return Math.min(leftMs, Math.max(leastAttemptMs, leftMs * attemptShare));
+    return Math.min(leftMs, Math.max(minAttemptMs, leftMs * attemptShare));
   }
 
   #worked(known: KnownMember): void {

@@ -52,7 +52,7 @@ import {
   selectsNothing,
   withId,
 } from './arguments.ts';
-import { Attempts, type CallSettings, leastAttemptMs, type Rules, read, shareOfWait } from './attempts.ts';
+import { Attempts, type CallSettings, minAttemptMs, type Rules, read, shareOfWait } from './attempts.ts';
 import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
 import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
@@ -189,7 +189,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
     checkInstance(target);
     checkReason(target);
     const { members } = this.#attempts;
-    const defaultMs = members.isOutage ? leastAttemptMs : Math.min(this.timeoutMs, maxMs);
+    const defaultMs = members.isOutage ? minAttemptMs : Math.min(this.timeoutMs, maxMs);
     const timeoutMs = options.timeoutMs ?? defaultMs;
     const rules: Rules<DeregistrationResult> = {
       isWrite: true,

@@ -34,7 +34,7 @@ const againMs = 500;
  * The watch gets at least this timeout, even if the caller waits for less. A member has half of it for its first
  * response.
  */
-const leastWaitMs = 2_000;
+const minWaitMs = 2_000;
 
 export interface FollowOptions {
   /**
@@ -139,7 +139,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     if (unfiltered) unfiltered.#onChange = (name) => this.#contents.review(name);
     this.keepMs = keepMs;
     this.#graceMs = options.keepMs ?? graceMs;
-    this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(leastWaitMs, waitMs));
+    this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(minWaitMs, waitMs));
     this.#signals = signal ? [signal, calls.closing] : [calls.closing];
     for (const each of this.#signals) {
       allowManyListeners(each);

@@ -16,7 +16,7 @@ import { ServiceView } from './service-view.ts';
 const defaultWaitMs = 30_000;
 
 /** The first response of a member may take this long, even if the caller's timeout is shorter. */
-export const leastResponseMs = 1_000;
+export const minResponseMs = 1_000;
 
 /**
  * A watch filters by at most this many service names, because the names must fit into a URL. With more, it watches all
@@ -149,7 +149,7 @@ export async function waitForServices<Name extends string>(
   // With `keepMs: 0`, instances from before a loss of the registry's data do not count as ready.
   const view = new ServiceView(calls, watched, { keepMs: 0, waitMs: timeoutMs }, environment);
   const ending = new Ending([signal], timeoutMs, calls.facilities);
-  const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.facilities);
+  const response = new Ending([signal], Math.max(minResponseMs, timeoutMs), calls.facilities);
   try {
     for (;;) {
       if (view.state === 'failed') throw view.lastError;

@@ -9,13 +9,13 @@ export const holdingShare = 0.8;
 export const renewalShare = 1 / 3;
 
 /** A renewal gets at least this time, so that a short ttl also works with a distant registry. */
-const leastRenewalMs = 1_000;
+const minRenewalMs = 1_000;
 
 const maxRetryMs = 250;
 
 /** A member that hangs gets half of this time, so the renewal reaches another member well before the holder gives up. */
 export function renewalTimeoutMs(ttlMs: number, clientTimeoutMs: number): number {
-  return Math.min(clientTimeoutMs, Math.max(leastRenewalMs, ttlMs * renewalShare));
+  return Math.min(clientTimeoutMs, Math.max(minRenewalMs, ttlMs * renewalShare));
 }
 
 /** Returns the pause after a renewal that failed. */

@@ -25,7 +25,7 @@ import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } f
 import { reportOf, type StopOptions, type StopReport } from './stopping.ts';
 
 /** The time limit of a heartbeat is its interval, but at least this time, and at most the client's own timeout. */
-const leastBeatMs = 1_000;
+const minBeatMs = 1_000;
 
 /** This interval applies if the response to the registration has no valid interval. */
 const defaultIntervalMs = 10_000;
@@ -414,7 +414,7 @@ export class KeptRegistration implements AsyncDisposable {
   async #renew(): Promise<void> {
     const { leaseId } = this;
     try {
-      const limitMs = Math.min(this.#keeping.calls.timeoutMs, Math.max(leastBeatMs, this.intervalMs));
+      const limitMs = Math.min(this.#keeping.calls.timeoutMs, Math.max(minBeatMs, this.intervalMs));
       const target = { name: this.name, id: this.id, lease_id: leaseId };
       await (this.#candidacy?.heartbeat(target) ?? this.#keeping.renew(target, limitMs));
       // A restored backup can have this lease, but not its updates.

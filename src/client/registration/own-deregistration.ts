@@ -1,7 +1,7 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { DeregistrationResult, RegistrationBody } from '../../model/records.ts';
 import type { CallOptions } from '../../model/service.ts';
-import { leastAttemptMs } from '../calls/attempts.ts';
+import { minAttemptMs } from '../calls/attempts.ts';
 import { isWorthAnother, throwUnlessGone } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
@@ -51,7 +51,7 @@ export async function deregisterOwn(
   const deadlineMs = calls.facilities.monotonicMs() + (options.timeoutMs ?? Math.min(calls.timeoutMs, maxMs));
   const inTime = () => ({
     ...options,
-    timeoutMs: Math.max(leastAttemptMs, deadlineMs - calls.facilities.monotonicMs()),
+    timeoutMs: Math.max(minAttemptMs, deadlineMs - calls.facilities.monotonicMs()),
   });
   const target = reason === undefined ? { name, id } : { name, id, reason };
   const first = calls.deregister({ ...target, lease_id: leaseId }, options, maxMs);

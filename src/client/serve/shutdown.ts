@@ -23,7 +23,7 @@ const streamsMs = 1_000;
 const shareOfSendingStreams = 1 / 5;
 
 /** The program's clean-up gets this time even if the requests have used up the grace. */
-const leastCleanUpMs = 3_000;
+const minCleanUpMs = 3_000;
 
 const pollMs = 50;
 
@@ -89,7 +89,7 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
 }
 
 async function awaitCleanUp(work: unknown, deadlineMs: number, shutdown: Shutdown): Promise<void> {
-  if (!(await endsBy(work, Math.max(deadlineMs, monotonicMs() + leastCleanUpMs))))
+  if (!(await endsBy(work, Math.max(deadlineMs, monotonicMs() + minCleanUpMs))))
     warnLate(shutdown, 'its clean-up is not awaited. If it needs longer');
 }
 

@@ -5,7 +5,7 @@ import { freeBytesIn } from '../../storage/free-space.ts';
 import { type Database, syncLogs } from './archive-pages.ts';
 
 /** Nothing is written with less free space than this: after a failed write, LevelDB can refuse all later writes. */
-export const leastFreeBytes = 32 * 1024 ** 2;
+export const minFreeBytes = 32 * 1024 ** 2;
 
 export interface ArchiveLimits {
   readonly maxAgeMs: number;
@@ -25,7 +25,7 @@ export interface ArchiveLimits {
   /** Returns whether heartbeats wait for this member. It then stores fewer changes of status in a second. */
   readonly isBusy: () => boolean;
   /** How long the member may wait for the archive. A disk that hangs must not stop it. */
-  readonly mostFullMs: number;
+  readonly maxFullMs: number;
   readonly freeBytes: (folder: string) => Promise<number>;
   /** Returns the reserve of the disk, which the archive leaves free by deleting its oldest events. */
   readonly reserveBytes: () => number;
@@ -44,7 +44,7 @@ export const defaultLimits: ArchiveLimits = {
   omittedBytes: processBudget.unstoredEvents,
   statusEventsPerRound: 2_000,
   isBusy: () => processScheduler.backlog.isSlow,
-  mostFullMs: 5_000,
+  maxFullMs: 5_000,
   freeBytes: freeBytesIn,
   reserveBytes: () => 0,
   newestBytes: 8 * 1024 ** 2,
@@ -61,5 +61,5 @@ export const defaultLimits: ArchiveLimits = {
 /** Returns the size that an archive of `sizeBytes` may have. Nothing may be written unless the result is positive. */
 export function allowedSize(limits: ArchiveLimits, sizeBytes: number, freeBytes: number): number {
   const besideReserve = Math.max(limits.newestBytes, sizeBytes + freeBytes - limits.reserveBytes());
-  return Math.min(limits.maxBytes, freeBytes - leastFreeBytes, besideReserve);
+  return Math.min(limits.maxBytes, freeBytes - minFreeBytes, besideReserve);
 }

@@ -28,13 +28,13 @@ export function dataDiskOf(dataDir: string, reserveBytes: () => number): DataDis
 
 export class NoRoomError extends Error {
   /** The backup has at least this size. */
-  readonly leastBytes: number;
+  readonly minBytes: number;
 
-  constructor(leastBytes: number, reserveBytes: number) {
+  constructor(minBytes: number, reserveBytes: number) {
     super(
       `The backup would leave less than the reserve of ${Math.ceil(reserveBytes / 1024 ** 2)} MiB free on the disk of the data directory. Free some space, or move --backup-dir to another disk.`,
     );
-    this.leastBytes = leastBytes;
+    this.minBytes = minBytes;
   }
 }
 

@@ -45,7 +45,7 @@ export class BackupSchedule {
   #cannotSave = false;
   #keepsFewer = false;
   /** What is known about the size of a backup that did not fit. It spares the retries from writing that much again. */
-  #skipped = { leastBytes: 0, untilMs: Number.NEGATIVE_INFINITY };
+  #skipped = { minBytes: 0, untilMs: Number.NEGATIVE_INFINITY };
 
   /** @param disk is absent if the member keeps its data in memory */
   constructor(source: BackupSource, settings: BackupSettings, clock: Clock, logger: Logger, disk?: DataDisk) {
@@ -150,7 +150,7 @@ export class BackupSchedule {
 
   async #save(file: string, room: BackupRoom | null): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    await room?.demand(nowMs < this.#skipped.untilMs ? this.#skipped.leastBytes : 0);
+    await room?.demand(nowMs < this.#skipped.untilMs ? this.#skipped.minBytes : 0);
     const parts = await this.#source.backUp();
     try {
       const { sizeBytes } = await saveBackup(file, room?.fitting(parts) ?? parts, this.#stopping.signal);
@@ -158,7 +158,7 @@ export class BackupSchedule {
     } catch (error) {
       // The size is forgotten after one interval, because the state can shrink.
       const untilMs = nowMs + this.#settings.backupEverySeconds * 1_000;
-      if (error instanceof NoRoomError) this.#skipped = { leastBytes: error.leastBytes, untilMs };
+      if (error instanceof NoRoomError) this.#skipped = { minBytes: error.minBytes, untilMs };
       throw error;
     }
   }

@@ -56,7 +56,7 @@ const maxRetryMs = 10_000;
 const takeOverMs = 10_000;
 
 /** A check keeps its result for at least this long without a new one. A member may just have failed, and another takes over. */
-const leastSilenceMs = 10_000;
+const minSilenceMs = 10_000;
 
 /** This member reports that it cannot probe when it has failed for this long. One restart of the probe process takes less. */
 const lastingFailureMs = 5_000;
@@ -341,7 +341,7 @@ export class CheckKeeper {
 
 /** Returns how long a check keeps its result without a new one. Probes of one check never overlap, so a long timeout spaces them. */
 function silenceOf({ interval, timeout }: Check): number {
-  return Math.max(leastSilenceMs, (3 * Math.max(interval, timeout) + timeout) * 1_000);
+  return Math.max(minSilenceMs, (3 * Math.max(interval, timeout) + timeout) * 1_000);
 }
 
 function lastingFailureOf({ ownFailure }: Duty): string | null {

@@ -4,7 +4,7 @@ import { slackMs } from '../../model/leases/heartbeat-delays.ts';
 import { positionOfTtl } from '../../registry/check-states.ts';
 import { deadline } from '../../registry/leases.ts';
 
-const leastWaitMs = 250;
+const minWaitMs = 250;
 
 export interface Extension {
   readonly renews: boolean;
@@ -20,15 +20,14 @@ export interface Extension {
  */
 export function extensionOf(instance: InstanceHeader | undefined, delayed: DelayedLease, leaseMs: number): Extension {
   const next = instance && isRenewed(instance) ? deadline(instance) : undefined;
-  if (!instance || next?.to !== 'unhealthy' || delayed.silent_ms >= next.leastMs)
-    return { renews: false, askAgainMs: 0 };
+  if (!instance || next?.to !== 'unhealthy' || delayed.silent_ms >= next.minMs) return { renews: false, askAgainMs: 0 };
   const leftMs = next.atLeaseMs - leaseMs;
-  const halfMs = next.leastMs / 2;
+  const halfMs = next.minMs / 2;
   // A renewal restarts the whole lease. After only a short delay, that would just keep a dead instance listed twice as
   // long.
   const isDelayed = delayed.delay_ms >= slackMs(instance.registration.ttl) / 4;
-  const renews = isDelayed && leftMs <= halfMs && leftMs < next.leastMs - delayed.silent_ms;
-  return { renews, askAgainMs: Math.ceil(Math.max(leastWaitMs, renews ? halfMs : leftMs - halfMs)) };
+  const renews = isDelayed && leftMs <= halfMs && leftMs < next.minMs - delayed.silent_ms;
+  return { renews, askAgainMs: Math.ceil(Math.max(minWaitMs, renews ? halfMs : leftMs - halfMs)) };
 }
 
 /** Returns whether the heartbeats of an instance are known to arrive. After a restart of the cluster, they are not. */

@@ -68,8 +68,8 @@ export class ServedTime {
 
   /** The time on the lease clock since any member last may have lost a heartbeat. */
   get cleanMs(): number {
-    let leastMs = Number.POSITIVE_INFINITY;
-    for (const { cleanMs } of this.#accounts.values()) leastMs = Math.min(leastMs, cleanMs);
-    return leastMs;
+    let minMs = Number.POSITIVE_INFINITY;
+    for (const { cleanMs } of this.#accounts.values()) minMs = Math.min(minMs, cleanMs);
+    return minMs;
   }
 }

@@ -52,7 +52,7 @@ export class SilenceWatch {
   }
 
   /** @param dueMs when the `unhealthy_after` of the instance passed */
-  fateOf(instance: Row, dueMs: number, state: RegistryState, nowMs: number): ExpiryDecision {
+  decideExpiry(instance: Row, dueMs: number, state: RegistryState, nowMs: number): ExpiryDecision {
     if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
     this.#count(state, nowMs);
     const silence = state.massSilence;

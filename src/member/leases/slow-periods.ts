@@ -3,7 +3,7 @@ import type { NodeId } from '../../raft/types.ts';
 import { sampleMs, samplesToChange, slowSpeed } from './lease-clock-monitor.ts';
 
 /** A period is recorded only if the lease clock has fallen behind real time by at least this much. */
-const leastLostMs = 3_000;
+const minLostMs = 3_000;
 
 /**
  * A period that goes on is recorded in parts, so that the history shows it before it ends. The first part has this
@@ -59,7 +59,7 @@ export class SlowPeriods {
     const [member = '', delayMs = 0] = [...this.#delaysMs].sort(([, a], [, b]) => b - a)[0] ?? [];
     this.#part = null;
     this.#delaysMs.clear();
-    if (!part || part.lostMs < leastLostMs) return null;
+    if (!part || part.lostMs < minLostMs) return null;
     return { sinceMs: part.sinceMs, untilMs: part.untilMs, slowest: delayMs > part.lostMs / 2 ? member : '' };
   }
 }

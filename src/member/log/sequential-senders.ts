@@ -97,12 +97,12 @@ function isSilent({ waiting, answeredMs }: Sender, nowMs: number): boolean {
   return waiting === 0 && nowMs - answeredMs > maxPauseMs;
 }
 
-function rateRound(sender: Sender, leastMs: number, nowMs: number): void {
+function rateRound(sender: Sender, minMs: number, nowMs: number): void {
   const waitedMs = nowMs - sender.lastArrivalMs;
   const wasBlocked = waitedMs >= sender.lastArrivalMs - sender.answeredMs;
   const looksLikeLoop = wasBlocked || sender.peak === sender.previousPeak;
   const weight = wasBlocked ? blockedWeight : 1;
-  sender.loopMs = looksLikeLoop ? sender.loopMs + weight * Math.max(waitedMs, leastMs) : 0;
+  sender.loopMs = looksLikeLoop ? sender.loopMs + weight * Math.max(waitedMs, minMs) : 0;
   sender.previousPeak = sender.peak;
   if (sender.loopMs < sequentialMs) return;
   sender.exemptUntilMs = nowMs + exemptMs;

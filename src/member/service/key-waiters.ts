@@ -127,9 +127,9 @@ export class KeyWaiters {
   }
 
   /** Ends the reads as `WatchHub.cutOff` ends watches. */
-  cutOff(isForGood = false): void {
+  cutOff(includesStaleReaders = false): void {
     const error = cutOffError();
-    for (const waiter of this.#all) if (isForGood || !waiter.acceptsStale) waiter.end(error);
+    for (const waiter of this.#all) if (includesStaleReaders || !waiter.acceptsStale) waiter.end(error);
   }
 
   /** Ends every read with `error`, and rejects new reads with it. */

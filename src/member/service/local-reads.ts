@@ -47,7 +47,6 @@ import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';
-import { XdsFollowers } from './followers.ts';
 import { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import { ChosenRegions } from './regions/chosen-regions.ts';
@@ -63,6 +62,7 @@ import {
 import { SharedRead } from './shared-read.ts';
 import type { WatchHub } from './watch-hub.ts';
 import { Watching } from './watching.ts';
+import { XdsSubscribers } from './xds-subscribers.ts';
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
@@ -75,7 +75,7 @@ export class LocalReads {
   readonly refusals = new RefusalRecord();
   readonly callReports = new CallReportStore((name, id) => this.#context.state.catalog.headerOf(name, id));
   protected readonly listings: Listings;
-  protected readonly followers: XdsFollowers;
+  protected readonly subscribers: XdsSubscribers;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
@@ -107,7 +107,7 @@ export class LocalReads {
     this.#tasks = new SharedRead(context, (state) => tasks.updating(state.catalog, state.position.revision));
     this.#watching = new Watching(context, readiness, watches);
     this.listings = new Listings(context, readiness, this.#watching, quotas);
-    this.followers = new XdsFollowers(context, readiness, watches, this.listings);
+    this.subscribers = new XdsSubscribers(context, readiness, watches, this.listings);
     this.#history = watches.history;
   }
 

@@ -98,7 +98,7 @@ export interface FailingPeriod
 export const currentMs = 25_000;
 
 /** An alarm needs this many failures in one report. */
-export const leastFailures = 5;
+export const minFailures = 5;
 
 export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls' | 'failures'>): boolean {
   return failures > 0 && 2 * failures >= calls;
@@ -121,7 +121,7 @@ export function isRepeated({ atMs, sinceMs }: StoredCallReport): boolean {
 
 /** Failures below an alarm are stated once they were in three successive reports. */
 export function isLasting({ sinceMs, atMs, failures }: FailingPeriod, nowMs: number): boolean {
-  return atMs - sinceMs >= 1.5 * reportEveryMs && failures >= leastFailures && nowMs - atMs < currentMs;
+  return atMs - sinceMs >= 1.5 * reportEveryMs && failures >= minFailures && nowMs - atMs < currentMs;
 }
 
 type Counts = Pick<InstanceCalls, 'calls' | 'failures' | 'failure'>;
@@ -138,7 +138,7 @@ export function hasGrown(before: Counts, after: Counts): boolean {
 /** The one rule for an alarm. It applies only to an instance that serves, and that still has the reported lease. */
 export function isAlarming(callReport: StoredCallReport, nowMs: number): boolean {
   const { atMs, failures } = callReport;
-  return isRepeated(callReport) && hasMostlyFailed(callReport) && failures >= leastFailures && nowMs - atMs < currentMs;
+  return isRepeated(callReport) && hasMostlyFailed(callReport) && failures >= minFailures && nowMs - atMs < currentMs;
 }
 
 /** The call reports of the last hour that a member knows. They are kept only in memory. */

@@ -6,7 +6,7 @@ const maxHarmlessDelayMs = 2_000;
 const maxFreshMs = 5_000;
 
 /** A lease with less slack cannot spare the time that the pace of heartbeats takes. */
-const leastPacedSlackMs = 3_000;
+const minPacedSlackMs = 3_000;
 
 /** Returns how late a heartbeat can be before its instance becomes unhealthy. */
 export function slackMs({ heartbeat_interval, unhealthy_after }: Ttl): number {
@@ -24,7 +24,7 @@ export function harmlessDelayMs(ttl: Ttl): number {
  * @param ageMs the time since the last renewal of the lease
  */
 export function mayWaitForPace(ttl: Ttl, ageMs: number): boolean {
-  return slackMs(ttl) >= leastPacedSlackMs && ageMs < 1_000 * ttl.heartbeat_interval + slackMs(ttl) / 4;
+  return slackMs(ttl) >= minPacedSlackMs && ageMs < 1_000 * ttl.heartbeat_interval + slackMs(ttl) / 4;
 }
 
 /** Returns for how long after a renewal another heartbeat is far too early, so that the lease clock does not wait for it. */

@@ -16,14 +16,14 @@ export interface Subscriber {
   failed(error: unknown): void;
 }
 
-/** What a member offers to a follower. It serves its own state, also without a leader, until the call's signal is aborted. */
+/** What a member offers to a subscriber. It serves its own state, also without a leader, until the call's signal is aborted. */
 export interface Following {
   readonly clock: Clock;
   position(): IndexOrigin & { readonly revision: number };
-  /** Replaces the set of services whose changes the follower is told of. */
+  /** Replaces the set of services whose changes the subscriber is told of. */
   follow(services: ReadonlySet<string>): void;
   /**
-   * Returns a view of the service as it is now. All followers share the result until the service changes.
+   * Returns a view of the service as it is now. All subscribers share the result until the service changes.
    * @param datacenter selects the regions, as in a `ListingScope`
    */
   read<T>(service: string, datacenter: string | undefined, view: ListingView<T>): Eventually<Listing<T>>;
@@ -35,7 +35,7 @@ export interface Following {
    */
   catchUp(): Promise<void>;
   /**
-   * Charges the follower's call for memory, and returns a function that releases the memory.
+   * Charges the subscriber's call for memory, and returns a function that releases the memory.
    * @throws RegistryError if the budget has no room
    */
   keep(bytes: number): () => void;

@@ -9,7 +9,7 @@ import type { ExtendLeasesResponse } from '../../wire/gateway-messages.ts';
 import type { CallMembers } from './gateway-transport.ts';
 
 /** A shorter delay endangers no lease, so the members do not hear of it. */
-const leastDelayMs = 500;
+const minDelayMs = 500;
 
 const checkEveryMs = 250;
 
@@ -192,7 +192,7 @@ export class LeaseGuard {
     for (const lease of leases.values()) {
       const silentMs = this.#silentMs(lease);
       if (silentMs > forgetAfterMs) this.#forget(leases, keyOf(lease.target));
-      else if (lease.askAtMs <= nowMs && nowMs - lease.sinceMs - silentMs >= leastDelayMs) due.push(lease);
+      else if (lease.askAtMs <= nowMs && nowMs - lease.sinceMs - silentMs >= minDelayMs) due.push(lease);
     }
     return due;
   }

@@ -17,7 +17,7 @@ import { parseJsonMap, parseSigningKeys } from './key-set.ts';
 const refreshEveryMs = 60_000;
 
 /** Anybody can send a token with an unknown key, so the issuer is asked at most this often. */
-const leastPauseMs = 1_000;
+const minPauseMs = 1_000;
 
 const fetchMs = 3_000;
 
@@ -67,7 +67,7 @@ export class IssuerKeys {
       .then(() => this.#read())
       .then(() => {
         this.#refreshing = null;
-        this.#pause = sleep(leastPauseMs, undefined, { ref: false });
+        this.#pause = sleep(minPauseMs, undefined, { ref: false });
       });
     return this.#refreshing;
   }

@@ -18,11 +18,11 @@ export class ShortHandshake extends Duplex {
   #bytesLeft: number;
   #reader: TLSSocket | null = null;
 
-  /** @param exceeded called when the other side sends more than `mostBytes` before `complete()` */
-  constructor(socket: Socket, mostBytes: number, exceeded: () => void) {
+  /** @param exceeded called when the other side sends more than `maxBytes` before `complete()` */
+  constructor(socket: Socket, maxBytes: number, exceeded: () => void) {
     super({ allowHalfOpen: false });
     this.#socket = socket;
-    this.#bytesLeft = mostBytes;
+    this.#bytesLeft = maxBytes;
     socket.on('data', (bytes) => {
       this.#bytesLeft -= bytes.length;
       if (this.#bytesLeft < 0) exceeded();

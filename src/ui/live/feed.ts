@@ -399,7 +399,7 @@ export class Feed {
         : [this.#calls, this.#calls[method]];
     const read = call as (...args: unknown[]) => Promise<ReadResponse<unknown> | object>;
     // The client resolves some queries without a request, and their result has no revision, so remember the known one.
-    const leastRevision = this.#revision;
+    const minRevision = this.#revision;
     try {
       const timeoutMs = isSlow ? slowResponseTimeoutMs : responseTimeoutMs;
       const result = await read.call(owner, ...inAllEnvironments(method, args), { consistency, timeoutMs, signal });
@@ -411,15 +411,15 @@ export class Feed {
       // The staleness tells when the member lost its leader, which can be long before this page was opened.
       if (staleMs !== null && this.#hasNoLeader)
         this.#connected({ ledAtMs: Math.min(this.#connection.ledAtMs, Date.now() - staleMs) });
-      const update: ViewUpdate = { type: 'loaded', key, loaded: { value, revision }, dueRevision: leastRevision };
-      return { update, revision: Math.max(revision, leastRevision) };
+      const update: ViewUpdate = { type: 'loaded', key, loaded: { value, revision }, dueRevision: minRevision };
+      return { update, revision: Math.max(revision, minRevision) };
     } catch (error) {
       // An error from a proxy is retried as well, because the request may work a moment later, or after a login.
       if (!(error instanceof RegistryError) || error.retryable || isForeign(error)) throw error;
       // The status monitor reports a missing token or missing TLS once for the whole page.
       if (refusalIn(error, this.#hasToken)) throw error;
       const update: ViewUpdate = { type: 'rejected', key, error: { code: error.code, message: error.message } };
-      return { update, revision: leastRevision };
+      return { update, revision: minRevision };
     }
   }
 }

@@ -9,7 +9,7 @@ import {
   isAlarming,
   isLasting,
   isSameLink,
-  leastFailures,
+  minFailures,
   type PeriodKind,
   type StoredCallReport,
 } from '../../model/causes/call-reports.ts';
@@ -247,7 +247,7 @@ function* addingShortages(
 ): Sliced<void> {
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
-    if (heard.reduce((sum, { callReport }) => sum + (callReport.unsent ?? 0), 0) < leastFailures) continue;
+    if (heard.reduce((sum, { callReport }) => sum + (callReport.unsent ?? 0), 0) < minFailures) continue;
     for (const { callReport, environment } of heard) {
       const own = environmentOfCaller(catalog, callReport);
       append(findings, callReport.caller.name, { role: 'short', callReport, environment: own });

@@ -48,7 +48,7 @@ export interface Tally {
 export type Tallies = ReadonlyMap<Environment | undefined, Readonly<Tally>>;
 
 /** The tallies of a smaller service are not cached, because counting again is cheap and saves the memory. */
-const leastCachedSize = 8;
+const minCachedSize = 8;
 
 /** Each change of a service raises its revision, except for a removal, which lowers its size. */
 const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
@@ -92,7 +92,7 @@ function isKnownToHaveSpare(service: ListedService): boolean {
 
 function cachedTallies(service: ListedService): Tallies | undefined {
   const { revision, size } = service;
-  const known = size >= leastCachedSize ? cache.get(service) : undefined;
+  const known = size >= minCachedSize ? cache.get(service) : undefined;
   return known?.revision === revision && known.size === size ? known.tallies : undefined;
 }
 
@@ -127,7 +127,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     if (tally.serving + tally.draining + tally.unknown === 0) continue;
     tally.unserved = yield* findingUnserved(service, environment);
   }
-  if (size >= leastCachedSize) cache.set(service, { revision, size, tallies });
+  if (size >= minCachedSize) cache.set(service, { revision, size, tallies });
   return tallies;
 }
 

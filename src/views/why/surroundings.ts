@@ -27,7 +27,7 @@ const spreadMs = 3_600_000;
 export const togetherMs = 60_000;
 
 /** A region is named only if this many services failed there together, as in the overview. */
-const leastServicesOfRegion = 3;
+const minServicesOfRegion = 3;
 
 /** What happened to other services during an outage. */
 export interface OutageSurroundings {
@@ -184,6 +184,6 @@ function findRegion(
   if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;
   const placed = together.filter(({ kind, instance }) => kind !== 'crash' && instance.registration.metadata.region);
   const others = placed.filter(({ instance }) => instance.registration.metadata.region === name).map(nameOf);
-  const isRegional = others.length + 1 >= leastServicesOfRegion && others.length > 2 * (placed.length - others.length);
+  const isRegional = others.length + 1 >= minServicesOfRegion && others.length > 2 * (placed.length - others.length);
   return isRegional && others.some((other) => !affected.has(other)) ? { name, others } : undefined;
 }

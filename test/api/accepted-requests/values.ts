@@ -100,8 +100,8 @@ export class Values {
     return start + filler.repeat(Math.max(0, (bytes - 12) / (Buffer.byteLength(JSON.stringify(filler)) - 2)));
   }
 
-  text(mostBytes: number): string {
-    return this.percent(25) ? this.long(mostBytes) : this.percent(25) ? this.pick(oddTexts) : 'text';
+  text(maxBytes: number): string {
+    return this.percent(25) ? this.long(maxBytes) : this.percent(25) ? this.pick(oddTexts) : 'text';
   }
 
   odd(): unknown {

@@ -73,15 +73,15 @@ test.each([1, 2, 3, 4, 5])('calls and long responses get room as in a model, wit
   const keep = () => {
     const call = calls[random(calls.length || 1)];
     if (!call || call.ticket.overLimit) return;
-    const [bytes, isForGood] = [someBytes(), random(2) === 0];
+    const [bytes, isKept] = [someBytes(), random(2) === 0];
     const isFitting = hasRoom(call.lane, call.client, counted(call.askedBytes + bytes) - call.bytes);
     const code = codeOf(() => {
       const giveBack = call.ticket.keep(bytes);
-      if (!isForGood) giveBack();
+      if (!isKept) giveBack();
       if (call.ticket.overLimit) throw call.ticket.overLimit;
     });
     expect(code).toBe(isFitting ? 'accepted' : 'service_unavailable');
-    if (isFitting && isForGood) call.askedBytes += bytes;
+    if (isFitting && isKept) call.askedBytes += bytes;
     call.bytes = counted(call.askedBytes);
     seen.add(`keep ${isFitting}`);
   };

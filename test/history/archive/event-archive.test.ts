@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type ArchiveLimits, leastFreeBytes } from '../../../src/history/archive/archive-limits.ts';
+import { type ArchiveLimits, minFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
@@ -221,7 +221,7 @@ test.each([
 
 test.each<[string, Partial<ArchiveLimits>]>([
   ['they take too much space', { maxBytes: 100_000 }],
-  ['less space than that is free', { freeBytes: async () => leastFreeBytes + 100_000 }],
+  ['less space than that is free', { freeBytes: async () => minFreeBytes + 100_000 }],
 ])('the oldest events are deleted when %s', async (_when, limits) => {
   add(1, 20_000);
   await archive.store();
@@ -259,7 +259,7 @@ test('events that were deleted for their age take no space from the others', asy
 test('events that are deleted for lack of disk space are reported, and copied when there is space again', async () => {
   add(1, 1_000);
   await archive.close();
-  let freeBytes = leastFreeBytes + 100;
+  let freeBytes = minFreeBytes + 100;
   await restart({ freeBytes: async () => freeBytes });
   await archive.store();
   await archive.prepend(events(1, 100));
@@ -343,7 +343,7 @@ test('replaced registrations are stored at once when they take too much memory',
 
 test.each<[string, Partial<ArchiveLimits>]>([
   ['is full', { freeBytes: async () => 0 }],
-  ['hangs', { freeBytes: () => new Promise<number>(() => {}), mostFullMs: 1 }],
+  ['hangs', { freeBytes: () => new Promise<number>(() => {}), maxFullMs: 1 }],
 ])('the archive is reset instead of staying full if its disk %s', async (_state, limits) => {
   await restart({ replacedBytes: 1024 ** 2, ...limits });
   const last = fill();

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type ArchiveLimits, leastFreeBytes } from '../../../src/history/archive/archive-limits.ts';
+import { type ArchiveLimits, minFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { sized } from '../../../src/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/history-copier.ts';
@@ -130,7 +130,7 @@ test('deleted events take no space, so a member with a full history copies it af
 });
 
 test('no events are copied to a full disk', async () => {
-  const { archive } = await member(900, { freeBytes: async () => leastFreeBytes });
+  const { archive } = await member(900, { freeBytes: async () => minFreeBytes });
   await archive.prepend(events(801, 900));
   expect([archive.startRevision, archive.missingRevision]).toEqual([900, 900]);
 });

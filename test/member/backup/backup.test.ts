@@ -257,7 +257,7 @@ test('members that have not received the backup do not begin without it', async 
 
   cluster = await restoredCluster('a');
   let elections = 0;
-  cluster.network.fate = (_from, _to, { type }) => {
+  cluster.network.deliveryRule = (_from, _to, { type }) => {
     if (type === 'pre-vote-request') elections++;
     return type === 'snapshot-chunk' ? [] : [0];
   };
@@ -269,7 +269,7 @@ test('members that have not received the backup do not begin without it', async 
   await waitFor(() => elections > 20 || cluster.leading, { timeoutMs: 20_000, what: 'elections' });
   expect(cluster.leading).toBeUndefined();
 
-  cluster.network.fate = () => [0];
+  cluster.network.deliveryRule = () => [0];
   await cluster.start('a');
   await cluster.leader();
   for (const id of ids) expect(await listOf(cluster.member(id))).toMatchObject([{ id: 'one' }]);

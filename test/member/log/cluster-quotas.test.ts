@@ -118,11 +118,11 @@ async function smallCluster() {
 
 test('a new leader counts the registrations of its predecessor that it has not applied yet', async () => {
   const { clock, leader, follower, fill, disconnect } = await smallCluster();
-  cluster.network.fate = (_from, _to, { type }) => (type === 'append-response' ? [] : [2]);
+  cluster.network.deliveryRule = (_from, _to, { type }) => (type === 'append-response' ? [] : [2]);
   void fill(leader);
   await clock.pass(20);
   disconnect(leader);
-  cluster.network.fate = () => [2];
+  cluster.network.deliveryRule = () => [2];
   await clock.during(fill(follower), 'the registrations');
   const { instances } = cluster.member(follower).quotas.used;
   await clock.during(cluster.stop(), 'the stop');

@@ -70,7 +70,8 @@ test('takes its own snapshots again after a transfer to it was interrupted by a 
   await keepWholeLog(follower);
   await fallBehind();
   let chunks = 0;
-  cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' && ++chunks > 1 ? [] : [0]);
+  cluster.network.deliveryRule = (_from, _to, message) =>
+    message.type === 'snapshot-chunk' && ++chunks > 1 ? [] : [0];
   cluster.network.heal();
   await clock.until(() => chunks > 1, 'the beginning of a transfer');
   await disconnect(leader);
@@ -104,7 +105,7 @@ test('takes its own snapshots under a new leader, whatever index the transfer of
 test('keeps a snapshot while it is being sent, however fast the log grows, and then the log behind it', async () => {
   await fallBehind();
   let transfers = 0;
-  cluster.network.fate = (_from, _to, message) => {
+  cluster.network.deliveryRule = (_from, _to, message) => {
     if (message.type !== 'snapshot-chunk') return [0];
     if (message.chunkIndex === 0) transfers++;
     return [100];
@@ -123,7 +124,7 @@ test('sends each chunk once over a link that needs seconds for one', async () =>
   await fallBehind();
   const sent: number[] = [];
   let busyUntilMs = 0;
-  cluster.network.fate = (_from, _to, message) => {
+  cluster.network.deliveryRule = (_from, _to, message) => {
     if (message.type !== 'snapshot-chunk') return [0];
     sent.push(message.chunkIndex);
     busyUntilMs = Math.max(busyUntilMs, clock.monotonicMs()) + (message.chunkIndex < 2 ? 1_500 : 10);
@@ -143,19 +144,19 @@ test('sends a backlog in short appends, because the response to each one shows t
       .registry.register({ name: 'svc', id: `i${i}`, version: '1.0.0', interfaces: { CLI: 'svc' }, metadata }),
   );
   await clock.during(Promise.all(writes), 'the registrations');
-  let mostEntries = 0;
-  cluster.network.fate = (_from, _to, message) => {
-    if (message.type === 'append-request') mostEntries = Math.max(mostEntries, message.entries.length);
+  let maxEntries = 0;
+  cluster.network.deliveryRule = (_from, _to, message) => {
+    if (message.type === 'append-request') maxEntries = Math.max(maxEntries, message.entries.length);
     return [0];
   };
   cluster.network.heal();
   await clock.until(() => cluster.member(behind).status().appliedIndex > 30, 'the backlog');
-  expect(mostEntries * 9_000).toBeLessThanOrEqual(64 * 1024);
+  expect(maxEntries * 9_000).toBeLessThanOrEqual(64 * 1024);
 });
 
 test('postpones the next snapshot only for so long when a follower takes no chunk of the current one', async () => {
   await fallBehind();
-  cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [] : [0]);
+  cluster.network.deliveryRule = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [] : [0]);
   cluster.network.heal();
   let longest = 0;
   for (let round = 0; round < 50; round++) {
@@ -169,7 +170,7 @@ test('postpones the next snapshot only for so long when a follower takes no chun
 test('repeats a transfer that the log has outgrown, and logs what to do', async () => {
   await fallBehind();
   const sent = new Set<number>();
-  cluster.network.fate = (_from, _to, message) => {
+  cluster.network.deliveryRule = (_from, _to, message) => {
     if (message.type !== 'snapshot-chunk') return [0];
     sent.add(message.snapshot.index);
     return [900];
@@ -185,7 +186,7 @@ test('repeats a transfer that the log has outgrown, and logs what to do', async 
 test('a read that waits for a snapshot is answered when the snapshot is restored, without another entry', async () => {
   await fallBehind();
   const { lastIndex } = await endWithSnapshot();
-  cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [100] : [0]);
+  cluster.network.deliveryRule = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [100] : [0]);
   cluster.network.heal();
   let total = 0;
   const read = cluster.member(behind).registry.list({ limit: 1 });
@@ -277,7 +278,7 @@ describe('with old entries on disk only', () => {
     [follower = '', behind = ''] = ids.filter((id) => id !== leader);
     await fallBehind();
     chunks = 0;
-    cluster.network.fate = (_from, _to, message) => {
+    cluster.network.deliveryRule = (_from, _to, message) => {
       if (message.type === 'snapshot-chunk') chunks++;
       return [0];
     };

@@ -64,7 +64,7 @@ test('the only voter is not drained', async () => {
 
 test('a leader that cannot hand over is not drained', async () => {
   const [leader = ''] = await start();
-  cluster.network.fate = (_from, _to, { type }) => (type === 'timeout-now' ? [] : [0]);
+  cluster.network.deliveryRule = (_from, _to, { type }) => (type === 'timeout-now' ? [] : [0]);
   await expect(drain(leader)).rejects.toThrow('did not become the leader');
   expect(cluster.member(leader).cluster.drained).toBe(false);
 });

@@ -381,7 +381,7 @@ test.each(['an instance', 'a node'])(
       );
     };
     let isCut = true;
-    cluster.network.fate = (from, to, { type }) => {
+    cluster.network.deliveryRule = (from, to, { type }) => {
       if (isCut && to === behind && type === 'append-request') return [];
       return [from === slow && type === 'forward-commands' ? 8_000 : 0];
     };

@@ -69,10 +69,10 @@ test('a flood of reads and refusals takes few entries of the log, and none is le
 test('a member that is cut off does not hold up the operation, and writes the entry once when it returns', async () => {
   const { clock, cluster, leader, follower, read, record } = await started();
   // The leader gets the entry, but the member does not learn that.
-  cluster.network.fate = (_from, to) => (to === follower ? [] : [0]);
+  cluster.network.deliveryRule = (_from, to) => (to === follower ? [] : [0]);
   await record(follower, change);
   await record(follower, { ...change, target: 'b' });
-  cluster.network.fate = () => [0];
+  cluster.network.deliveryRule = () => [0];
   await clock.pass(2_000, 25);
   expect((await read(leader)).entries.map(({ target }) => target)).toEqual(['b', 'a']);
 });

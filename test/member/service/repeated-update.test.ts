@@ -19,7 +19,7 @@ test('a late copy of an earlier attempt does not make an update fail with 503 th
   // The first attempt, its copy, and the second attempt. Then the follower receives everything late.
   const delaysMs = [20, 60, 100];
   let forwarded = 0;
-  cluster.network.fate = (_from, to, { type }) => {
+  cluster.network.deliveryRule = (_from, to, { type }) => {
     if (type === 'forward-commands') return [delaysMs[forwarded++] ?? 0];
     return [to === followerId && forwarded === delaysMs.length ? 500 : 0];
   };

@@ -27,7 +27,7 @@ export const overloadMutations: readonly Mutation[] = [
     problem: null,
     title: 'An instance expires although its heartbeats were lost',
     file: 'src/member/leases/lease-keeper.ts',
-    search: 'if (next.isFinal || cleanMs >= next.leastMs)',
+    search: 'if (next.isFinal || cleanMs >= next.minMs)',
     replacement: 'if (cleanMs >= 0)',
     caughtBy: [backlog, simulator],
   },

@@ -25,17 +25,17 @@ test('an up instance turns unhealthy first; an unhealthy or unknown one goes aft
     to: 'unhealthy',
     atLeaseMs: 31_000,
     heartbeatIndex: 1,
-    leastMs: 30_000,
+    minMs: 30_000,
   });
   machine.expire(1, 'unhealthy', 0);
-  expect(deadline(machine.lease(1))).toEqual({ to: 'removed', atLeaseMs: 61_000, heartbeatIndex: 1, leastMs: 30_000 });
+  expect(deadline(machine.lease(1))).toEqual({ to: 'removed', atLeaseMs: 61_000, heartbeatIndex: 1, minMs: 30_000 });
   machine.pass(5_000);
   machine.openTerm(1, true);
   expect(deadline(machine.lease(1))).toEqual({
     to: 'removed',
     atLeaseMs: 66_000,
     heartbeatIndex: machine.state.appliedIndex,
-    leastMs: 30_000,
+    minMs: 30_000,
   });
 });
 

@@ -3,7 +3,7 @@ import type { Machine } from './machine.ts';
 import { deaths, silences } from './truth.ts';
 
 /** The manual demands this many silent hosts for a mass silence. */
-const leastHosts = 5;
+const minHosts = 5;
 
 /** A host can still seem silent this long after the cause has ended, because it must connect again. */
 const lingerMs = 30_000;
@@ -23,7 +23,7 @@ export function noteGraces(fleet: Fleet): void {
       const isCut = [...outages, ...machine.cuts].some(({ untilMs }) => untilMs > nowMs);
       if (isCut || hasLostSender(machine)) silentMs.set(machine, nowMs);
     }
-    if ([...silentMs.values()].filter((atMs) => nowMs - atMs <= lingerMs).length >= leastHosts)
+    if ([...silentMs.values()].filter((atMs) => nowMs - atMs <= lingerMs).length >= minHosts)
       truth.graces.push({ fromMs: nowMs, untilMs: nowMs + graceMs });
   });
 }

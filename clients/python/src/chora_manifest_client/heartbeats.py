@@ -17,7 +17,7 @@ from .kept_registration import KeptRegistration
 from .locks.term import Lead, LeadRunner, check_lead
 
 #: The shortest limit of one heartbeat; otherwise it is the interval or the client's timeout, whichever is less.
-_LEAST_LIMIT_SECONDS = 1.0
+_MIN_LIMIT_SECONDS = 1.0
 
 
 class HeartbeatManagerBase:
@@ -169,7 +169,7 @@ class HeartbeatManagerBase:
         self._client._calls.discover()
 
     def _limit_seconds(self) -> float:
-        return min(self._client._calls.timeout_seconds, max(_LEAST_LIMIT_SECONDS, self.interval_seconds))
+        return min(self._client._calls.timeout_seconds, max(_MIN_LIMIT_SECONDS, self.interval_seconds))
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.service_name!r}, {self.instance_id!r})"

@@ -19,7 +19,7 @@ from .filters import query_of
 from .member import Request
 from .recent_map import RecentMap
 from .records import ServiceRecord
-from .registry_calls import LEAST_ATTEMPT_SECONDS, RegistryCalls
+from .registry_calls import MIN_ATTEMPT_SECONDS, RegistryCalls
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -268,7 +268,7 @@ class Leases:
             is_own = lease_id in (None, self._own_lease_id(key))
             unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members
-            limit_seconds = LEAST_ATTEMPT_SECONDS if members.is_outage else min(self.calls.timeout_seconds, max_seconds)
+            limit_seconds = MIN_ATTEMPT_SECONDS if members.is_outage else min(self.calls.timeout_seconds, max_seconds)
             try:
                 self._delete(key, path, self._lease_id_for(key, lease_id), unconfirmed, limit_seconds, reason)
             except (ServiceNotFoundError, UnavailableError, LeaseMismatchError) as error:
@@ -316,8 +316,8 @@ class Leases:
         # repetition returns that lease, and the idempotency key makes a late copy harmless. The old lease id keeps the
         # repetition from taking the instance from another process.
         try:
-            registration = self.register(*key, unconfirmed.body, max(LEAST_ATTEMPT_SECONDS, deadline - now()), lease_id)
-            self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()), reason)
+            registration = self.register(*key, unconfirmed.body, max(MIN_ATTEMPT_SECONDS, deadline - now()), lease_id)
+            self._delete(key, path, registration.lease_id, None, max(MIN_ATTEMPT_SECONDS, deadline - now()), reason)
         except ManifestError as error:
             # After a final rejection, the registration has left nothing behind, and a late copy is rejected as well.
             if error.retryable or error.error_code == "client_closed":

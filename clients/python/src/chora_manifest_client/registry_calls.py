@@ -37,7 +37,7 @@ _logger = logging.getLogger("chora_manifest_client")
 #: A member that does not respond gets at most this share of the time that is left. If only one is known, a new connection
 #: may still help: load balancers forget idle connections, and can lead to another member.
 _ATTEMPT_SHARE = 0.5
-LEAST_ATTEMPT_SECONDS = 0.25
+MIN_ATTEMPT_SECONDS = 0.25
 
 #: A bearer token, or a function that is called for each request, so that the token can change.
 AuthToken = Union[str, Callable[[], str], None]
@@ -206,7 +206,7 @@ class RegistryCalls:
 
         After such a request has found no member, the next ones are tried only briefly, so that a program can end.
         """
-        limit_seconds = LEAST_ATTEMPT_SECONDS if self.members.is_outage else min(self.timeout_seconds, max_seconds)
+        limit_seconds = MIN_ATTEMPT_SECONDS if self.members.is_outage else min(self.timeout_seconds, max_seconds)
         try:
             return self.call(request, limit_seconds)
         except ManifestError as error:
@@ -311,7 +311,7 @@ class RegistryCalls:
 
 def _share_of(left_seconds: float) -> float:
     """How long one member may take if a call has ``left_seconds`` left."""
-    return min(left_seconds, max(LEAST_ATTEMPT_SECONDS, left_seconds * _ATTEMPT_SHARE))
+    return min(left_seconds, max(MIN_ATTEMPT_SECONDS, left_seconds * _ATTEMPT_SHARE))
 
 
 def _verdict(last: Optional[ManifestError], may_have_happened: bool) -> ManifestError:

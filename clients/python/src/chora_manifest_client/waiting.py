@@ -28,7 +28,7 @@ MISSING = "missing"
 UNCHECKED = "unchecked"
 
 #: Time for the first response, also if the caller's timeout is shorter.
-_LEAST_SECONDS = 1.0
+_MIN_SECONDS = 1.0
 
 
 @dataclass(frozen=True)
@@ -114,7 +114,7 @@ class Wait:
         self._waiting: Optional[Mapping[str, str]] = None
         self._on_change: Callable[[], None] = lambda: None
         # A member that hangs gets half of this, so that it does not take the whole wait.
-        max_seconds = float("inf") if timeout_seconds is None else max(2 * _LEAST_SECONDS, timeout_seconds)
+        max_seconds = float("inf") if timeout_seconds is None else max(2 * _MIN_SECONDS, timeout_seconds)
         # Instances of a registry that lost its data do not count.
         keep = KeepTimes.all_of(0.0)
         self._view = ServiceView(calls, filters, names, keep, lambda: self._on_change(), max_seconds, environment)
@@ -183,7 +183,7 @@ class Wait:
             return 0.0
         if self._timeout_seconds is None:
             return None
-        timeout_seconds = self._timeout_seconds if self._view.is_live else max(_LEAST_SECONDS, self._timeout_seconds)
+        timeout_seconds = self._timeout_seconds if self._view.is_live else max(_MIN_SECONDS, self._timeout_seconds)
         left_seconds = max(0.0, self._began + timeout_seconds - self._monotonic())
         return min(left_seconds, threading.TIMEOUT_MAX)  # also for an infinite timeout
 

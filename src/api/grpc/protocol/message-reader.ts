@@ -62,9 +62,9 @@ export class MessageReader {
   }
 
   /** Whether the next message is complete, not compressed, and has at most this length. */
-  hasShortMessage(mostBytes: number): boolean {
+  hasShortMessage(maxBytes: number): boolean {
     if (this.waitingBytes < prefixBytes || this.#buffer[this.#start] !== 0) return false;
-    return this.#buffer.readUInt32BE(this.#start + 1) <= Math.min(mostBytes, this.waitingBytes - prefixBytes);
+    return this.#buffer.readUInt32BE(this.#start + 1) <= Math.min(maxBytes, this.waitingBytes - prefixBytes);
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { ServiceView } from '../../../client/discovery/service-view.ts';
-import { leastResponseMs } from '../../../client/discovery/waiting.ts';
+import { minResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../model/queries/query-parameters.ts';
 import { regionsPhraseOf } from '../../../model/regions/datacenters.ts';
 import { isTakenAsUp } from '../../../model/traffic.ts';
@@ -57,7 +57,7 @@ async function wait(
   const timeout = /\d$/.test(limit) ? `${limit}s` : limit;
   const waitMs = Math.ceil(parseDurationMs(timeout, '--timeout'));
   const ending = AbortSignal.timeout(waitMs);
-  const response = AbortSignal.timeout(Math.max(leastResponseMs, waitMs));
+  const response = AbortSignal.timeout(Math.max(minResponseMs, waitMs));
   const count = parseWholeNumber(flags.count, '--count', 1);
   // An instance in a further environment must not end the wait of a program that cannot reach it.
   const filter = { ...filterFrom(flags), services: names, include_environment: flags.includeEnvironment };

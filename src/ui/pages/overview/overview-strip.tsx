@@ -168,7 +168,7 @@ function placeName(pointed: Element): void {
 }
 
 /** The minimum distance between two labels. */
-const leastGapPx = 8;
+const minGapPx = 8;
 
 /**
  * The two possible positions of a problem's label. It either starts at the last few strokes of its service, or is moved
@@ -233,11 +233,11 @@ function movedToFit(
     const next = labels[i + 1];
     if (top !== line) nextBegin = stripBegin;
     line = top;
-    const coversNext = next?.top === top && right + leastGapPx > next.left;
+    const coversNext = next?.top === top && right + minGapPx > next.left;
     const isMoved = right > stripEnd || (coversNext && leftOfStrokes >= nextBegin);
     if ((isMoved ? leftOfStrokes : left) < nextBegin) return null;
     if (isMoved) moved.add(label);
-    nextBegin = (isMoved ? strokesEnd : right) + leastGapPx;
+    nextBegin = (isMoved ? strokesEnd : right) + minGapPx;
   }
   return moved;
 }

@@ -34,6 +34,6 @@ export function usedSeconds(
   if (status === 'unknown') return 0;
   const sinceHeartbeat = Math.max(0, (atMs - Date.parse(last_heartbeat)) / 1_000);
   if (status === 'up') return Math.min(sinceHeartbeat, ttl.unhealthy_after);
-  const leastLeft = nextRemovalAt === null ? 0 : Math.max(0, (Date.parse(nextRemovalAt) - atMs) / 1_000);
-  return Math.min(sinceHeartbeat, ttl.remove_after - leastLeft);
+  const minSecondsLeft = nextRemovalAt === null ? 0 : Math.max(0, (Date.parse(nextRemovalAt) - atMs) / 1_000);
+  return Math.min(sinceHeartbeat, ttl.remove_after - minSecondsLeft);
 }

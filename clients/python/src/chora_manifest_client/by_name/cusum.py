@@ -16,7 +16,7 @@ _RESPONSES_IN_RATE = 30
 _BROKEN_RATE = 0.8
 
 #: Working siblings count as failing at this rate, so a single failure proves nothing.
-_LEAST_RATE = 0.01
+_MIN_RATE = 0.01
 
 #: If the siblings work, three failures in a row reach this evidence.
 _ENOUGH_EVIDENCE = 11
@@ -53,7 +53,7 @@ class CusumTest:
             return False
         counted = own in self._siblings
         beside = (self._sum_of_rates - counted * own.rate) / max(1, len(self._siblings) - counted)
-        usual = min(_BROKEN_RATE, max(_LEAST_RATE, beside))
+        usual = min(_BROKEN_RATE, max(_MIN_RATE, beside))
         step = math.log(_BROKEN_RATE / usual if has_failed else (1 - _BROKEN_RATE) / (1 - usual))
         own.sum = min(_MAX_EVIDENCE, max(0, own.sum + step))
         moved = own.rate + (has_failed - own.rate) / _RESPONSES_IN_RATE

@@ -25,7 +25,7 @@ _EVERY_SECONDS = 10.0
 _MAX_INSTANCES = 50
 
 #: An alarm needs this many failures in one report.
-_LEAST_FAILURES = 5
+_MIN_FAILURES = 5
 
 #: An older member, or a token without the right, would refuse the next report too.
 _QUIET_AFTER_REFUSAL_SECONDS = 300.0
@@ -69,7 +69,7 @@ class _Tally:
         self._shortage = shortage
 
     def repeats(self, now: float) -> bool:
-        return self.carried >= _LEAST_FAILURES and now < self._repeats_until
+        return self.carried >= _MIN_FAILURES and now < self._repeats_until
 
     def take(self, balancer: Balancer, now: float) -> Fields:
         """Returns the counts for a report, and begins those of the next report."""

@@ -16,7 +16,7 @@ from typing import Any, Dict, Mapping, Optional
 from .. import arguments, fork_safety
 from ..errors import LockBusyError, ManifestError, RateLimitError, UnavailableError
 from ..member import Request
-from ..registry_calls import LEAST_ATTEMPT_SECONDS, RegistryCalls
+from ..registry_calls import MIN_ATTEMPT_SECONDS, RegistryCalls
 from .grant import MAX_RELEASE_SECONDS, RENEWAL_SHARE, RETRY_SECONDS, Grant
 from .latch import Latch
 
@@ -137,7 +137,7 @@ class Claim:
         """Creates or renews the claim. Returns the seconds until the next request."""
         ttl_seconds = self._record["ttl"] if self._record else math.inf
         # The limit makes the call try another member before the claim loses its place in the queue.
-        limit_seconds = min(self._calls.timeout_seconds, max(LEAST_ATTEMPT_SECONDS, min(left_seconds, ttl_seconds / 2)))
+        limit_seconds = min(self._calls.timeout_seconds, max(MIN_ATTEMPT_SECONDS, min(left_seconds, ttl_seconds / 2)))
         try:
             if self._record is None:
                 self._create(limit_seconds)

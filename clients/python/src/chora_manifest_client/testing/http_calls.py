@@ -52,9 +52,9 @@ class Call:
         if not _JSON_TYPE.fullmatch(self.headers.get("content-type", "")):
             message = 'The request body must be JSON: send the header "Content-Type: application/json".'
             raise Rejection(415, "unsupported_media_type", message, field="content-type")
-        most_bytes = _MAX_BATCH_BYTES if self.path[-1] == "heartbeats" else _MAX_BODY_BYTES
-        if len(self.body) > most_bytes:
-            raise Rejection(413, "payload_too_large", f"The request body may have at most {most_bytes} bytes.")
+        max_bytes = _MAX_BATCH_BYTES if self.path[-1] == "heartbeats" else _MAX_BODY_BYTES
+        if len(self.body) > max_bytes:
+            raise Rejection(413, "payload_too_large", f"The request body may have at most {max_bytes} bytes.")
         return parse_json(self.body)
 
 

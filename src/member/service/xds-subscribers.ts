@@ -9,14 +9,14 @@ import type { WatchHub } from './watch-hub.ts';
 
 interface Subscription {
   readonly watch: Watch;
-  readonly followers: Set<Subscriber>;
+  readonly subscribers: Set<Subscriber>;
 }
 
 /**
  * Tells the xDS streams of a member which services have changed, in any region. Each service has one watch, which all
  * streams share.
  */
-export class XdsFollowers {
+export class XdsSubscribers {
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #hub: WatchHub;
@@ -31,7 +31,7 @@ export class XdsFollowers {
   }
 
   /** See `CompatService.follow`. */
-  async add(follower: Subscriber, given: ServedOptions): Promise<Following> {
+  async add(subscriber: Subscriber, given: ServedOptions): Promise<Following> {
     const options: ServedOptions = { ...given, consistency: 'stale' };
     await this.#readiness.ready(options);
     const { client, signal, keep } = options;
@@ -42,13 +42,13 @@ export class XdsFollowers {
       if (!isOpen) return;
       const before = followed;
       followed = services;
-      for (const service of before) if (!services.has(service)) this.#unsubscribe(service, follower);
-      for (const service of services) if (!before.has(service)) this.#subscribe(service, follower);
+      for (const service of before) if (!services.has(service)) this.#unsubscribe(service, subscriber);
+      for (const service of services) if (!before.has(service)) this.#subscribe(service, subscriber);
     };
     // This watch gets no events. It puts the stream on the list of watchers, and ends when the member ends its watches.
-    const xds = { agent: follower.agent, follows: (service: string) => followed.has(service) };
+    const xds = { agent: subscriber.agent, follows: (service: string) => followed.has(service) };
     const own = this.#watch([], { client, sinceMs: clock.wallMs(), xds });
-    this.#onChanges(own, (error) => error && follower.failed(error));
+    this.#onChanges(own, (error) => error && subscriber.failed(error));
     const close = () => {
       follow(new Set());
       isOpen = false;
@@ -67,25 +67,25 @@ export class XdsFollowers {
     };
   }
 
-  #subscribe(service: string, follower: Subscriber): void {
+  #subscribe(service: string, subscriber: Subscriber): void {
     let subscription = this.#subscriptions.get(service);
     if (!subscription) {
-      const followers = new Set<Subscriber>();
-      subscription = { watch: this.#watch([service], { isShared: true }), followers };
+      const subscribers = new Set<Subscriber>();
+      subscription = { watch: this.#watch([service], { isShared: true }), subscribers };
       this.#subscriptions.set(service, subscription);
       this.#onChanges(subscription.watch, (error) => {
-        for (const each of followers) {
+        for (const each of subscribers) {
           if (error) each.failed(error);
           else each.changed(service);
         }
       });
     }
-    subscription.followers.add(follower);
+    subscription.subscribers.add(subscriber);
   }
 
-  #unsubscribe(service: string, follower: Subscriber): void {
+  #unsubscribe(service: string, subscriber: Subscriber): void {
     const subscription = this.#subscriptions.get(service);
-    if (!subscription?.followers.delete(follower) || subscription.followers.size > 0) return;
+    if (!subscription?.subscribers.delete(subscriber) || subscription.subscribers.size > 0) return;
     this.#subscriptions.delete(service);
     this.#remove(subscription.watch);
   }
