@@ -390,7 +390,7 @@ export const onRequest: readonly OnRequest[] = [
   },
   {
     file: 'ui/live',
-    titles: ['also without the member that serves', 'has its age if a part of it cannot be read'],
+    titles: ['even without the member that serves', 'has its age if a part of it cannot be read'],
     coveredBy: ['ui/live', 'ui/feed'],
     knownBug: null,
   },

@@ -91,7 +91,7 @@ function textOf(value: unknown): string | null {
 }
 
 /**
- * Joins a list with commas, also at both ends, so that a regular expression such as `.*,core,.*` matches any element.
+ * Joins a list with commas, and adds one at both ends, so that a regular expression such as `.*,core,.*` matches any element.
  */
 function joined(texts: readonly string[]): string {
   return `,${texts.join(',')},`;

@@ -76,7 +76,7 @@ export interface ServedOptions extends ReadOptions {
   /** Address of the client, for limits that apply to each client. */
   readonly client?: string | undefined;
   /**
-   * Tells apart the senders of heartbeats, also behind a gateway or proxy. Clients can forge it, so it decides only
+   * Tells apart the senders of heartbeats, even behind a gateway or proxy. Clients can forge it, so it decides only
    * whether a heartbeat waits for the pace. Without it, a heartbeat does not wait. Reports of calls have it too.
    */
   readonly sender?: string | undefined;

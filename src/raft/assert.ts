@@ -4,7 +4,7 @@ export class InvariantError extends Error {
 }
 
 /**
- * Asserts a condition, also in production: continuing with a broken invariant can lose acknowledged data, while
+ * Asserts a condition, even in production: continuing with a broken invariant can lose acknowledged data, while
  * stopping cannot.
  * @throws InvariantError
  */

@@ -51,7 +51,7 @@ export interface SnapshotWriter {
   abort(): Promise<void>;
 }
 
-/** Reads one snapshot, also after a newer one has replaced it. */
+/** Reads one snapshot, even after a newer one has replaced it. */
 export interface SnapshotReader {
   readonly snapshot: StoredSnapshot;
   /**

@@ -98,7 +98,7 @@ test('while HTTP is on, an unusable certificate turns only HTTPS off', async () 
   expect(config).toMatchObject({ httpPort: 8500, httpsPort: null, tls: null, notSupported });
 });
 
-test('a reload that an open HTTPS port cannot follow fails, also while HTTP is on', async () => {
+test('a reload that an open HTTPS port cannot follow fails, even while HTTP is on', async () => {
   const [http, https] = await freePorts(2);
   const { reloadWith } = await startAgent({ ports: { http, https }, ...identity().files });
   await expect(reloadWith({ verify_incoming: true })).rejects.toThrow('Set ca_file or ca_path');

@@ -115,7 +115,7 @@ test('a secret in the target of a check gets a warning that does not repeat it',
   expect(JSON.stringify(warnings)).not.toContain('hush');
 });
 
-test('a min_up that is no whole number causes a warning, also in an update', () => {
+test('a min_up that is no whole number causes a warning, even in an update', () => {
   const inUpdate = (min_up: unknown) => warningsForUpdate({ name: 'billing', id: 'a', metadata: { min_up } }, remote);
   for (const min_up of ['two', '50%', 1.5, -1, true, [2]]) {
     expect(warned({}, { min_up })).toEqual([expect.stringContaining('metadata.min_up: This min_up guards no drain')]);

@@ -19,7 +19,7 @@ export function slowTurns(turn: () => void): () => void {
     clearImmediate(counting);
     clock.mockRestore();
   };
-  // Also if the test fails before it calls it.
+  // This holds even if the test fails before it calls it.
   onTestFinished(end);
   return end;
 }

@@ -36,7 +36,7 @@ test('what is put in again counts as it is now', () => {
   expect(map.get(0)).not.toBe('value 0');
 });
 
-test('a key that is a part of a long text does not keep that text, also after it was read again', () => {
+test('a key that is a part of a long text does not keep that text, even after it was read again', () => {
   const map = new RecentTexts<number>(400);
   const keyOf = (n: number) => `${n}\uD800`.padEnd(50_000, 'x').toUpperCase().slice(0, 40);
   const before = heapUsed();

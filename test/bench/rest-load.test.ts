@@ -50,7 +50,7 @@ test('the own REST generator sends every number once, in path and body', async (
   expect([...asked].sort()).toEqual(digits.map((number) => `POST /s-${number} {"id":"${number}"}`));
 });
 
-test('and counts answers with an error status', async () => {
+test('the own REST generator counts responses with an error status as failures', async () => {
   failEvery = 10;
   const { operations, failures, firstFailure } = await runRestLoad(planOf());
   expect({ operations, failures }).toEqual({ operations: 180, failures: 20 });

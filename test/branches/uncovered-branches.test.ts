@@ -39,7 +39,7 @@ describe('a branch that was not taken', () => {
     },
   });
 
-  test('is found by its line, also where it is an else that nobody wrote', () => {
+  test('is found by its line, even where it is an else that nobody wrote', () => {
     expect(uncoveredBranches(coverage({ 0: [1, 0], 1: [3, 0] }), () => source, '/project')).toEqual([
       { file: 'src/raft/a.ts', line: 'if (a > 1) b();' },
       { file: 'src/raft/a.ts', line: 'const c = a ?? 2;' },

@@ -14,7 +14,7 @@ const backOffMs = { least: 100, most: 300 };
 /** This share of a client's requests is about its own instance, for which the result of a read is always certain. */
 const ownShare = 0.3;
 
-/** Then it turns to a new one, as it does after an unknown outcome. So the end of many instances is certain, also in a short run. */
+/** Then it turns to a new one, as it does after an unknown outcome. So the end of many instances is certain, even in a short run. */
 const ownOperationsMax = 15;
 
 /** One client: one request at a time, to any member, most of them on instances that it shares with the others. */

@@ -425,7 +425,7 @@ describe('a cluster secret', () => {
     expect(problemsOf({ flags: { [name]: '/k3Jx9/QmZt7bW2pLr5Yc8NvD4hGs6AeU1oFiXqTzB0' } })).toEqual([]);
   });
 
-  it('must differ from every token, also while one of them is replaced', () => {
+  it('must differ from every token, even while one of them is replaced', () => {
     const flags = {
       'cluster-secret-file': fileWith(`${next}\n${secret}`),
       'auth-token-file': fileWith(`old\n${secret}`),

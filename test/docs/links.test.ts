@@ -35,7 +35,7 @@ const isBelow = (path: string, folders: readonly string[]) => folders.some((each
 /** `test/process/package.test.ts` checks that the packed package has these files. */
 const packed: readonly string[] = JSON.parse(read('package.json')).files;
 
-test.each(documents)('the links of %s lead to files and sections that exist, also in the npm package', (document) => {
+test.each(documents)('the links of %s lead to files and sections that exist, even in the npm package', (document) => {
   const links = [...withoutCode(read(document)).matchAll(/(?:\]\(|\bsrc(?:set)?=")(?!https?:)([^)"\s]+)/g)];
   const broken = links.flatMap(([, link = '']) => {
     const [path, anchor] = link.split('#');
@@ -90,7 +90,7 @@ describe('the manual at a member', () => {
   test.each([
     ['a message', files.filter((file) => /^(src|deploy|clients)\//.test(file))],
     ['an earlier release', ['test/docs/released-references.txt']],
-  ])('has each page and section that %s names, also under the path in the message', async (_, paths) => {
+  ])('has each page and section that %s names, even under the path in the message', async (_, paths) => {
     const named = paths.flatMap((file) => manualReferences(read(file)));
     expect(named.length).toBeGreaterThan(20);
     const broken: string[] = [];

@@ -65,7 +65,7 @@ test('a query that nobody waits for any more is skipped, and an equal one of ano
   expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
 });
 
-test('a history that a snapshot replaced is read again, also at the same revision', async () => {
+test('a history that a snapshot replaced is read again, even at the same revision', async () => {
   expect(await history.search({}, { client: 'one client' })).toMatchObject({ page: { total: 1, begins_after: 0 } });
   history.reset(machine.state.position);
   expect(await history.search({}, { client: 'one client' })).toMatchObject({

@@ -276,7 +276,7 @@ describe('after a mass restart', () => {
     }
   });
 
-  test('a whole fleet that does not return keeps its events, also for a search that has read the index before', async () => {
+  test('a whole fleet that does not return keeps its events, even for a search that has read the index before', async () => {
     const fleet = await Fleet.start(700);
     const before = fleet.restartCluster();
     await fleet.archive.store();

@@ -115,7 +115,7 @@ describe('in groups', () => {
   const kinds = (changes: readonly PastChange[]) =>
     changes.map(({ type, record, count }) => [type, record.name, record.version, count]);
 
-  test('combines equal changes of one service, also if there are others in between', () => {
+  test('combines equal changes of one service, even if there are others in between', () => {
     for (const id of ['a', 'b', 'c']) {
       register('web', id);
       register('billing', id);

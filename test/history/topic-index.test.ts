@@ -122,7 +122,7 @@ test.each([
 });
 
 test.each<InstanceFilter>([{ services: ['rare'] }, { tags: ['pci'] }, { dependency: 'bank' }])(
-  'a watch of %o reads only the page with its event, also before the snapshot once the index is filled',
+  'a watch of %o reads only the page with its event, even before the snapshot once the index is filled',
   async (filter) => {
     const world = new World({ historyEvents: 10 });
     await world.restart();

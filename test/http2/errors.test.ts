@@ -272,7 +272,7 @@ test.each(allowed.map(inOneList))('section %s: %s is no error', (_section, _titl
   expect(peer.last.events).toEqual(['end']);
 });
 
-test('frames of any division into packets are the same', () => {
+test('parses frames that arrive one byte at a time', () => {
   const bytes = Buffer.concat([opening, request(1, false), frame(data, endStream, 1, 'abc'), request(3)]);
   const peer = new Peer();
   for (const byte of bytes) peer.connection.receive(Buffer.from([byte]));

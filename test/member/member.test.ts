@@ -279,7 +279,7 @@ test('a member that was paused rejects writes that may have waited in its socket
   await clock.during(cluster.stop(), 'the stop');
 });
 
-test('a member that was paused for more than 60 s vouches for nothing, also before its first tick', async () => {
+test('a member that was paused for more than 60 s vouches for nothing, even before its first tick', async () => {
   const clock = new HandClock();
   cluster = new MemoryCluster({}, clock);
   await clock.during(cluster.start(), 'the start');

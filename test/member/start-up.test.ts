@@ -109,7 +109,7 @@ test('a backup begins a new cluster, and is never taken to a running one', async
   const restored = await StagedSnapshot.create(disk, (work) => work(), backup, 1);
   await restored.append(Buffer.from('state'));
   (await restored.finish(9)).release();
-  // Also when it is tried again.
+  // This holds even when it is tried again.
   for (let i = 0; i < 2; i++)
     await expect(open({ joins: true })).rejects.toThrow('start this member with an empty --data-dir');
   const { opened } = await open();

@@ -11,7 +11,7 @@ test.each([
   ['tcp', 'Connection refused', false],
   ['reported', 'No connection within 1 s', false],
 ] as const)(
-  'a %s check that fails with "%s" is silence, also after a restart of the registry: %s',
+  'a %s check that fails with "%s" is silence, even after a restart of the registry: %s',
   (type, output, isSilent) => {
     const web = record('web', 'one');
     const check = { id: 'a', type, target: '', interval: 1, timeout: 1, output, since: web.registered_at };

@@ -26,7 +26,7 @@ const shown = (id: string, state = machine.state) => {
   return { draining, weight };
 };
 
-test('lists draining instances last, also when others are unhealthy', () => {
+test('lists draining instances last, even when others are unhealthy', () => {
   set('a', { draining: true });
   machine.expire(machine.state.catalog.leaseIdOf('web', 'b') ?? 0, 'unhealthy');
   expect(instancesOf(machine.state.catalog, 'web').map(({ registration }) => registration.id)).toEqual(['c', 'b', 'a']);

@@ -41,7 +41,7 @@ async function listen(server: Server): Promise<string> {
 
 const serve = async (listener: RequestListener) => `http://${await listen(createServer(listener))}`;
 
-test('a TCP check passes on a connection, also to localhost', async () => {
+test('a TCP check passes on a connection, including one to localhost', async () => {
   const address = await listen(createTcpServer());
   expect(await probe('tcp', address)).toBe('passing: Connected');
   expect(await probe('tcp', address.replace('127.0.0.1', 'localhost'))).toBe('passing: Connected');

@@ -37,7 +37,7 @@ afterAll(async () => {
   target.close();
 });
 
-it('keeps the tools of an MCP server in its metadata, also when its file is applied again', async () => {
+it('keeps the tools of an MCP server in its metadata, even when its file is applied again', async () => {
   const metadata = { tools: ['own'], notes: 'x'.repeat(3_000) };
   const input = JSON.stringify({
     name: 'weather',

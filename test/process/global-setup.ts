@@ -30,7 +30,7 @@ export default async function setUp(): Promise<void> {
   const cache = join(projectDirectory, 'node_modules/.cache');
   mkdirSync(cache, { recursive: true });
   const directory = mkdtempSync(join(cache, 'manifest-driver-'));
-  // Also if the run is interrupted.
+  // This holds even if the run is interrupted.
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
   // Each client case starts the driver. With the loader for TypeScript, its start takes three times as long.
   await build({

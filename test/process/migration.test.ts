@@ -36,7 +36,7 @@ async function continues(cluster: Cluster, { instances, gone }: Expected, more: 
   await call(cluster.url(0), 'DELETE', '/v1/services/web/new');
 }
 
-test.each(['one', 'three'] as const)('the data "%s" of c62372a continues, also after a restart', async (scenario) => {
+test.each(['one', 'three'] as const)('the data "%s" of c62372a continues, even after a restart', async (scenario) => {
   const [cluster, expected] = await clusterWith(scenario);
   for (let round = 0; round < 2; round++) {
     for (const i of cluster.members.keys()) cluster.startMember(i);

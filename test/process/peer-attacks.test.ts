@@ -117,7 +117,7 @@ async function observe() {
   return { hash, ready, members, services: [...names].sort() };
 }
 
-test('attackers on the peer port change nothing, also after a restart', async () => {
+test('attackers on the peer port change nothing, even after a restart', async () => {
   const lease = { ttl: { heartbeat_interval: 1_000, unhealthy_after: 2_000, remove_after: 3_000 } };
   expect((await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'one', lease))).status).toBe(201);
   const expected = {

@@ -131,7 +131,7 @@ test.skipIf(process.platform === 'win32').each([
 });
 
 test.skipIf(process.platform === 'win32')(
-  'a member whose disk failed ends, also if a file operation never does',
+  'a member whose disk failed ends, even if a file operation never does',
   async () => {
     const pipe = join(directory, 'pipe');
     await once(spawn('mkfifo', [pipe]), 'exit');

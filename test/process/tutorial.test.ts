@@ -120,7 +120,7 @@ async function followReadme(data: string): Promise<void> {
   await registry.stop();
 }
 
-test('the commands of the tutorial print what the page shows, also after the session of the README', async () => {
+test('the commands of the tutorial print what the page shows, even after the session of the README', async () => {
   const steps = [...local(page).matchAll(/^```(sh|text)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
   const [[, , start = '', started = ''] = [], ...laterSteps] = steps;
   expect(laterSteps.length).toBeGreaterThan(10);

@@ -30,7 +30,7 @@ const until = (what: string, look: () => Promise<boolean>) =>
   waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, everyMs: 200, what });
 
 test('a cluster under load is upgraded member by member, and can go back until the feature level rises', async () => {
-  // Members that return need a snapshot, also of the other release.
+  // Members that return need a snapshot, which can come from the other release.
   const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' };
   const cluster = await Cluster.start({ env });
   onTestFinished(() => cluster.stop());

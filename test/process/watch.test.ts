@@ -87,7 +87,7 @@ async function waitForChange(urls: readonly string[]): Promise<void> {
   expect(Number(answer.headers['x-manifest-index'])).toBeGreaterThan(Number(index));
 }
 
-test('long polls and watches return each change, also after a restart of all members', async () => {
+test('long polls and watches return each change, even after a restart of all members', async () => {
   cluster = await Cluster.start({ env: longLeases });
   const { urls, grpcAddresses } = cluster;
   await waitForChange(urls);

@@ -27,7 +27,7 @@ function environmentOf(name: string): string {
   return ['web', 'api', 'db'].includes(name) ? 'development' : 'production';
 }
 
-test('names the cause of six incidents, also after a later restart of all members', async () => {
+test('names the cause of six incidents, even after a later restart of all members', async () => {
   const cluster = await Cluster.start({ env: patientRequests });
   onTestFinished(() => cluster.stop());
   const failing = createServer((_request, response) => response.writeHead(503).end()).listen(0, '127.0.0.1');

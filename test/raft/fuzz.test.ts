@@ -255,7 +255,7 @@ describe.each([
     changes += run.checker.membershipChanges;
   });
 
-  test('and the runs were not idle', () => {
+  test('the runs include commits, reads, snapshots and elections', () => {
     // A net that catches nothing may have nothing swimming through it.
     expect(committed / seeds.length).toBeGreaterThan(50);
     expect(readsConfirmed / seeds.length).toBeGreaterThan(10);

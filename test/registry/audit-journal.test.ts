@@ -20,7 +20,7 @@ test('equal reads of one member are combined for an hour, and changes never are'
   expect(journal.entries.map(({ count }) => count)).toEqual([2, 1, 1, 1, 1, 1]);
 });
 
-test('a repeated command has no effect, also if it only added to a count', () => {
+test('a repeated command has no effect, even if it only added to a count', () => {
   const journal = new AuditJournal();
   for (const batch of ['1', '1', '2', '2']) record(journal, batch, [reportAt(0, { result: 'refused' })]);
   expect(journal.entries).toMatchObject([{ count: 2 }]);

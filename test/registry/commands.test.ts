@@ -232,7 +232,7 @@ describe.each(Object.entries(makers))('a command of type %s', (_, make) => {
   });
 });
 
-/** A new field of a command fails to compile here, also if it is optional. */
+/** A new field of a command fails to compile here, even if it is optional. */
 const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C, 'type'>> } = {
   register: {
     registration: registration('a', 'b'),
@@ -536,7 +536,7 @@ describe("a client's command", () => {
   });
 });
 
-test('a stamp is added to a command without changing it, also if it ends within a text', () => {
+test('a stamp is added to a command without changing it, even if it ends within a text', () => {
   const stamp = { wallMs: 1, leaseMs: 2 };
   const whole = encodeCommand('r1', { type: 'deregister', name: 'svc', id: 'one', leaseId: null });
   // The request id once more, which claims to be longer than the rest of the message.
@@ -546,7 +546,7 @@ test('a stamp is added to a command without changing it, also if it ends within 
   }
 });
 
-test('the actor of a command is kept with its changes, also on disk, and does not count for later ones', () => {
+test('the actor of a command is kept with its changes, in memory and on disk, and does not count for later ones', () => {
   const machine = new MachineDriver();
   const command = { type: 'register', registration: registration('svc', 'one'), validateDependencies: false } as const;
   const { events } = machine.apply({ ...command, actor: '10.0.0.7' });
@@ -557,7 +557,7 @@ test('the actor of a command is kept with its changes, also on disk, and does no
   expect(() => decodeClientCommand('r1', long)).toThrow('actor is too long');
 });
 
-test('the state keeps no sentences, also if a snapshot has them', () => {
+test('the state keeps no sentences, even if a snapshot has them', () => {
   const machine = new MachineDriver();
   expect(machine.deregister('svc', 'one')).toStrictEqual({ type: 'refused', code: 'service_not_found' });
   const text = Buffer.concat([...encodeCapture(captureOf(machine.state))]).toString();

@@ -12,7 +12,7 @@ function refusalIn(result: CommandResult): string | null {
   return result.type === 'source-refused' || ('outcome' in result && result.outcome !== 'done') ? result.type : null;
 }
 
-test('a late copy of a refused command of any kind gets the same refusal and changes nothing, also after a snapshot', () => {
+test('a late copy of a refused command of any kind gets the same refusal and changes nothing, even after a snapshot', () => {
   const kinds = new Set<string>();
   for (const seed of [1, 2, 3]) {
     const log = new RandomLog(seed);

@@ -279,7 +279,7 @@ describe('a snapshot that contradicts itself is refused:', () => {
     expect(() => read(...lines)).toThrow(message);
   });
 
-  test('and one that does not is read', () => {
+  test('the same lines without a contradiction are accepted', () => {
     const { instances, ...others } = read(
       announced(2, 1, 1),
       instance('one', 1),

@@ -28,7 +28,7 @@ test.each<[string, (n: number) => [string, Metadata, string, string?]]>([
   ['long names of nodes', (n) => [`job-${n}`, { manifest_node: long(n, 'ж') }, 'http://a:1', 'exit code 7']],
   ['owners that end in blanks', (n) => [`job-${n}`, { manifest_owner_node: long(n, ' ') }, 'http://a-long-host:1']],
   ['long addresses', (n) => [`job-${n}`, {}, `http://host-number-${n}.example:80/${long(n, 'x').repeat(4)}`]],
-])('the estimate covers the heap of %s, also after a start', (title, argumentsOf) => {
+])('the estimate covers the heap of %s, even after a start', (title, argumentsOf) => {
   const machine = newMachine();
   const run = (from: number, until: number) => {
     for (let n = from; n < until; n++) {

@@ -95,7 +95,7 @@ test('an instance that moves to another environment takes its minimum along', ()
   expect(stage.verdict()).toMatchObject({ state: 'up', environment: 'staging', others: [{ state: 'stopped' }] });
 });
 
-test('instances flap side by side, also after the single failure of another one', () => {
+test('instances flap side by side, even after the single failure of another one', () => {
   run('abcd');
   for (const id of 'abcbcbc') {
     stage.wait(30, `web/${id}`);

@@ -1,7 +1,7 @@
 /**
  * In the world `locks`, clients compete for native locks, Consul's locks and the leadership of services. No two clients
  * hold a lock at the same time by their own deadlines, no lease ends early, and claims are granted in order. Fencing
- * tokens only grow, also across a restore. When the faults end, every lock gets a new holder. The history checker
+ * tokens only grow, even across a restore. When the faults end, every lock gets a new holder. The history checker
  * checks the reads, writes and deletions of keys, and the queues of locks.
  */
 

@@ -16,7 +16,7 @@ export const epochMs = Date.UTC(2026, 0, 1);
 
 /**
  * One life of a member's process: everything that reaches the member comes through `run`, and everything that it does
- * outside goes through `act`. So it can be paused and killed, also in the middle of what it does.
+ * outside goes through `act`. So it can be paused and killed, even in the middle of what it does.
  */
 export class SimulatedProcess {
   readonly name: string;

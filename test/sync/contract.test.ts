@@ -65,7 +65,7 @@ describe.each(Object.entries(scriptedSystems))('the origin %s', (kind, makeSyste
     expect(changes.flatMap(({ put = [] }) => put)).toHaveLength(1);
   });
 
-  test('copies a deletion, also of the last instance', async () => {
+  test('copies a deletion, including that of the last instance', async () => {
     const { system, start, states } = world('one', 'two');
     await start();
     system.remove('one');

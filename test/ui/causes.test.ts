@@ -3,7 +3,7 @@ import { describeInBrowser, expectAccessible, headline, openUi } from './browser
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 
 describeInBrowser('the causes in the web UI', () => {
-  it("show the registry's explanation of an outage, also after its end", async () => {
+  it("show the registry's explanation of an outage, even after its end", async () => {
     const [instance] = instancesOf('billing', 1);
     await using registry = await startWith(instancesOf('billing', 1));
     await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });

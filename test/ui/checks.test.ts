@@ -20,7 +20,7 @@ async function startTarget() {
 }
 
 describeInBrowser('an instance with checks', () => {
-  it('shows why its check fails on every page, also after its removal', async () => {
+  it('shows why its check fails on every page, even after its removal', async () => {
     using target = await startTarget();
     const web = { name: 'web', version: '1.0.0', interfaces: { REST: target.url }, ttl: longLease };
     const id = '<b>ready</b>';

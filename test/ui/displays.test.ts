@@ -48,7 +48,7 @@ describeInBrowser('the web UI with forced colours, on paper and with text from r
     expect(await rows).toBe(250);
   });
 
-  it('shows the earlier value first, also in languages that are written from right to left', async () => {
+  it('shows the earlier value first, even in languages that are written from right to left', async () => {
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: 'צדוק' } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { owner: 'מרים' } });
     await using page = await openUi(registry.url, { path: '/timeline' });
@@ -95,7 +95,7 @@ describeInBrowser('the web UI with forced colours, on paper and with text from r
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(320);
   });
 
-  it('leaves room for the text of a search at 200 % zoom, also without a leader, and announces the connection to screen readers', async () => {
+  it('leaves room for the text of a search at 200 % zoom, even without a leader, and announces the connection to screen readers', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url);
     await page.setViewportSize({ width: 721, height: 450 });

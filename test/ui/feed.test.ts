@@ -337,7 +337,7 @@ it('is no longer live after the first failed request: the second one can wait lo
   page.show();
 });
 
-it('forgets pages that are gone, also in browsers that do not report closed ports', async () => {
+it('forgets pages that are gone, even in browsers that do not report closed ports', async () => {
   const feed = await startFeed(
     ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1) }),
     { leader: 'node-1', revision: 1 },

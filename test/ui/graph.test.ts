@@ -257,7 +257,7 @@ describeInBrowser('the graph', () => {
     expect(await page.locator('dt:text-is("Step 3") + dd .name').textContent()).toBe('orders');
   });
 
-  it('shows services whose last instances expired, also if no other one needs them', async () => {
+  it('shows services whose last instances expired, even if no other one needs them', async () => {
     await using other = await startWith(instancesOf('billing', 1));
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     const gone = [...instancesOf('pdf', 1), ...instancesOf('web', 1, { metadata: { dependencies: ['billing'] } })];

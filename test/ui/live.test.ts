@@ -71,7 +71,7 @@ describeInBrowser('what a page shows', () => {
     await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
 
-  it('is current again after the browser has ended the shared worker, also without the member that serves its file', async () => {
+  it('is current again after the browser has ended the shared worker, even without the member that serves its file', async () => {
     await using registry = await startWith([]);
     using proxy = await startProxy(registry.url);
     await using page = await openUi(proxy.url);

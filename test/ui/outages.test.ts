@@ -276,7 +276,7 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
-  it('leads from instances that have not reported to their service, also if others of it have', async () => {
+  it('leads from instances that have not reported to their service, even if others of it have', async () => {
     const cluster = await startCluster({ nodes: 1 });
     try {
       const ids = Array.from({ length: 12 }, (_, i) => `billing-${i + 10}`);

@@ -217,7 +217,7 @@ describeInBrowser('the overview', () => {
     });
   }
 
-  it('shows the advice on the cluster first, also if no service is registered', async () => {
+  it('shows the advice on the cluster first, even if no service is registered', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url);
     // Playwright cannot respond to the requests of a shared worker.
@@ -243,7 +243,7 @@ describeInBrowser('the overview', () => {
     await expect.poll(names, { timeout: 30_000 }).toEqual(['Cluster', 'mail']);
   });
 
-  it('shows a service whose instances are all gone, also when it was the only one', async () => {
+  it('shows a service whose instances are all gone, even when it was the only one', async () => {
     await using registry = await startTestRegistry();
     using client = new ManifestClient(registry.url);
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
@@ -261,7 +261,7 @@ describeInBrowser('the overview', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('shows a removed instance as a problem for an hour, also if nothing else changes', async () => {
+  it('shows a removed instance as a problem for an hour, even if nothing else changes', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     await using registry = await startWith(instancesOf('web', 2).map((web, i) => ({ ...web, ttl: i ? ttl : patient })));
     await registry.advance(60_000);
@@ -292,7 +292,7 @@ describeInBrowser('the overview', () => {
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
-  it('shows a service that starts again and again, also in the moments in which it is up', async () => {
+  it('shows a service that starts again and again, even in the moments in which it is up', async () => {
     await using registry = await startWith([
       ...instancesOf('billing', 2),
       ...instancesOf('web', 1, { metadata: { dependencies: ['billing'] } }),
@@ -399,7 +399,7 @@ describeInBrowser('the overview', () => {
     await expect.poll(focused).toBe('Timeline');
   });
 
-  it('leads to the service that failed first, also after the services that need it have crashed', async () => {
+  it('leads to the service that failed first, even after the services that need it have crashed', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     const instance = { version: '1.0.0', interfaces, ttl };
     await using registry = await startWith([

@@ -35,7 +35,7 @@ describeInBrowser('the search', () => {
       await page.keyboard.press('Enter');
       await page.waitForURL(`${registry.url}/ui/${hash}`);
       expect(await field.inputValue()).toBe('');
-      // Also if the page was open already.
+      // This holds even if the page was open already.
       await expect.poll(() => page.evaluate('document.activeElement.tagName')).toBe('MAIN');
     }
     expect(page.errors).toEqual([]);

@@ -206,7 +206,7 @@ describeInBrowser('the page of a service', () => {
     expect(await cell.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
   });
 
-  it('shows which instances keep failing, and which version they have, also on a phone', async () => {
+  it('shows which instances keep failing, and which version they have, even on a phone', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     const failing = instancesOf('billing', 3, { version: '1.1.0' }).slice(2);
     for (let start = 0; start < 4; start++) {
@@ -465,7 +465,7 @@ describeInBrowser('the page of a service', () => {
     await expect.poll(() => page.evaluate('document.activeElement.textContent'), patience).toBe('service-22');
   });
 
-  it('keeps the focus on the button that copies, also on pages without encryption', async () => {
+  it('keeps the focus on the button that copies, even on pages without encryption', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     // Browsers have this API only on encrypted or local pages.
@@ -480,7 +480,7 @@ describeInBrowser('the page of a service', () => {
   });
 
   it('shows who needs a service that is not registered', async () => {
-    // Also if the overview has no details of it.
+    // This holds even if the overview has no details of it.
     const missing = Array.from({ length: 100 }, (_, i) => `missing-${i}`);
     const others = [0, 50].map((i) => ({ dependencies: missing.slice(i, i + 50) }));
     await using registry = await startWith([

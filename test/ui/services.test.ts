@@ -330,7 +330,7 @@ describeInBrowser('the services page', () => {
     }
   });
 
-  it('distinguishes versions that differ at the end, also on the page of the service', async () => {
+  it('distinguishes versions that differ at the end, even on the page of the service', async () => {
     const versions = ['a1b2c3d', '9f8e7d6'].map((end) => `1.14.0-main.20261224.${end}`);
     await using registry = await startWith(versions.flatMap((version, i) => instancesOf('mail', 3 - i, { version })));
     for (const path of ['/services', '/services/mail']) {

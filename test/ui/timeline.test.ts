@@ -36,7 +36,7 @@ describeInBrowser('the timeline', () => {
     expect(await page.locator('.change.selected').count()).toBe(1);
   });
 
-  it('shows how many of the instances of a service changed, also after it has grown', async () => {
+  it('shows how many of the instances of a service changed, even after it has grown', async () => {
     await using registry = await startWith(instancesOf('gateway', 8));
     for (const instance of instancesOf('gateway', 5, { version: '2.0.0' })) await registry.register(instance);
     await registry.register(instanceOf('gateway', 9));
@@ -214,7 +214,7 @@ describeInBrowser('the timeline', () => {
     expect(new URL(page.url()).hash).toBe('#/timeline?name=bil');
   });
 
-  it('keeps what somebody types into the filter, also while it is no name', async () => {
+  it('keeps what somebody types into the filter, even while it is no name', async () => {
     await using page = await openUi(registry.url, { path: '/timeline' });
     const field = page.getByRole('searchbox', { name: 'Name starts with' });
     await field.focus();

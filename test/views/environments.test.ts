@@ -12,7 +12,7 @@ beforeEach(() => {
   machine.openTerm(1, false);
 });
 
-test('reports a service as down if it is down in production, also after its instances there were removed', () => {
+test('reports a service as down if it is down in production, even after its instances there were removed', () => {
   const { lease_id } = machine.register('ledger', 'a', production);
   machine.register('ledger', 'b', staging);
   machine.pass(30_000);

@@ -154,7 +154,7 @@ test('returns all problems: the worst 100 first with their details, and only num
   expect(problems.at(-1)).toMatchObject({ kind: 'missing', instances: 0, dependents_total: 33 });
 });
 
-test('names the first services that need a missing one, also if thousands do', () => {
+test('names the first services that need a missing one, even if thousands do', () => {
   for (let i = 0; i < 4_100; i++) machine.register(`web-${i}`, 'a', { dependencies: ['gone'] });
   const dependents = ['web-0', 'web-1', 'web-10', 'web-100', 'web-1000', 'web-1001', 'web-1002', 'web-1003'];
   const { problems } = overview();
@@ -502,7 +502,7 @@ test('keeps the time at which a problem began when its instances are removed', (
   ]);
 });
 
-test('names the services that a missing one broke, also after their last instances expired', () => {
+test('names the services that a missing one broke, even after their last instances expired', () => {
   machine.register('gateway', 'a', { dependencies: ['accounts'] });
   const accounts = machine.register('accounts', 'a', { dependencies: ['accounts', 'mail', 'vault'] }).lease_id;
   machine.register('mail', 'a');
@@ -639,7 +639,7 @@ test('does not take several deployments within minutes for failures', () => {
   expect(problems()).toEqual([]);
 });
 
-test('lists a service of which instances with new ids stop right after their start as flapping, also while none runs', () => {
+test('lists a service of which instances with new ids stop right after their start as flapping, even while none runs', () => {
   for (let i = 0; i < 3; i++) {
     machine.pass(10_000);
     machine.register('worker', `worker-${i}`);
@@ -664,7 +664,7 @@ test('lists a service of which instances with new ids stop right after their sta
   expect(problems()).toEqual([]);
 });
 
-test('a service that stops again and again has one kind and one beginning, also if others need it and another instance restarted before', () => {
+test('a service that stops again and again has one kind and one beginning, even if others need it and another instance restarted before', () => {
   machine.register('shop', 'a', { dependencies: ['payments'] });
   machine.register('payments', 'steady');
   machine.pass(10_000);

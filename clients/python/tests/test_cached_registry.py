@@ -167,7 +167,7 @@ class UpToDate(Base):
     def test_no_change_is_lost_while_the_watch_grows(self) -> None:
         self.change_services_while_the_watch_grows()
 
-    def test_changes_arrive_also_while_each_watch_begins_with_a_new_service(self) -> None:
+    def test_changes_arrive_even_while_each_watch_begins_with_a_new_service(self) -> None:
         self.watched_ids()
         [view] = self.cache._views.values()
 

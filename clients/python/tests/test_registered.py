@@ -479,7 +479,7 @@ class Signals(Base):
                 client.registered("s", "1.0.0", {"CLI": "s"}, keep_trying=True, handle_signals=True).__enter__()
         self.assertEqual(listed, [0])
 
-    def test_a_signal_ends_the_attempts_also_if_the_handler_before_only_notes_it(self) -> None:
+    def test_a_signal_ends_the_attempts_even_if_the_handler_before_only_notes_it(self) -> None:
         signal.signal(signal.SIGTERM, lambda *_: None)
         self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True)
         settings: Any = {"keep_trying": True, "handle_signals": True}

@@ -120,7 +120,7 @@ class Wait(Base):
     def test_the_timeout_may_be_infinite(self) -> None:
         self.assertEqual(self.both("wait_for", ["a"], float("inf"))["a"]["id"], "a-1")
 
-    def test_a_signal_ends_the_wait_also_if_the_handler_before_only_notes_it(self) -> None:
+    def test_a_signal_ends_the_wait_even_if_the_handler_before_only_notes_it(self) -> None:
         noted: List[int] = []
         before = signal.signal(signal.SIGTERM, lambda number, _: noted.append(number))
         self.addCleanup(signal.signal, signal.SIGTERM, before)

@@ -66,7 +66,7 @@ export function registratorServices(container: Networked, readsVariables: boolea
     return value ? parsePort({ ...label, value }) : [];
   });
   const ports = [...new Set([...offered, ...named])].sort((a, b) => a - b);
-  // Registrator counts each protocol of a published port, also on loopback. In the host's network, it counts EXPOSE.
+  // Registrator counts each protocol of a published port, even on loopback. In the host's network, it counts EXPOSE.
   const published = hasHostNetwork(container)
     ? Object.keys(container.Config?.ExposedPorts ?? {})
     : Object.values(container.NetworkSettings?.Ports ?? {}).filter((bindings) => bindings?.length);

@@ -70,7 +70,7 @@ export class Failover {
     this.#facilities = facilities;
   }
 
-  /** @throws OutageError, also if the signal is aborted */
+  /** @throws OutageError, even if the signal is aborted */
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async send(plan: Plan): Promise<Served> {
     const reasons = new Map<PoolMember, string>();

@@ -21,7 +21,7 @@ import { type MemberCalls, RefusalError } from './member-calls.ts';
 /** A deleted or changed token keeps its rights at the agent's own endpoints for this long. */
 export const identityMs = 10_000;
 
-/** A token that was refused may be created at any moment. */
+/** A 401 or 403 is cached only briefly, because the token may be created at any moment. */
 const refusalMs = 1_000;
 
 const maxRemembered = 2_000;

@@ -135,7 +135,7 @@ export function encodeNameless(record: Omit<Answer, 'name'> & { readonly data: u
 /** A record of the answer section, encoded without its name. */
 export interface NamelessAnswer {
   readonly record: Buffer;
-  /** The address record of the target of an SRV or NS record, also without its name. */
+  /** The address record of the target of an SRV or NS record, even without its name. */
   readonly additional?: Buffer | undefined;
 }
 

@@ -39,7 +39,7 @@ export class ConsulAgent {
   readonly #options: ServedOptions;
   readonly #caller: Permissions;
 
-  /** @throws RegistryError `forbidden` for the token of another node, also if the request would write nothing */
+  /** @throws RegistryError `forbidden` for the token of another node, even if the request would write nothing */
   constructor(services: Services, compat: CompatService, agent: string, options: ServedOptions, caller: Permissions) {
     const refusal = refusalOutsideNode(options.onNode, 'node', agent || undefined);
     if (refusal) throw refusal;

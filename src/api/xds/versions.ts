@@ -3,7 +3,7 @@
  *
  * The version of an assignment is the revision of the newest change that the client has received. The member compares
  * that version with its own state:
- * - If the member has applied that revision, it serves its own state, also without a leader.
+ * - If the member has applied that revision, it serves its own state, even without a leader.
  * - If the version is newer, the member catches up first. If it reaches no leader, it ends the stream, and the client
  *   keeps its endpoints.
  * - If the version is from another cluster, for example from before a loss of data, the member sends no empty

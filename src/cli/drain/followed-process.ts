@@ -56,7 +56,7 @@ export class FollowedProcess {
     return this.#key;
   }
 
-  /** The latest known record of the instance, also after its removal. */
+  /** The latest known record of the instance, even after its removal. */
   get latest(): InstanceRecord | undefined {
     return this.#latest;
   }

@@ -228,7 +228,7 @@ async function returnToUse(steps: Restart): Promise<Finished> {
   } finally {
     deadline.release();
   }
-  // The timeout is the error to report, also if the history cannot be read.
+  // The timeout is the error to report, even if the history cannot be read.
   const crash = await target.latestCrash?.().catch(() => undefined);
   const detail = crash ? `. It has crashed during this restart (${printable(crash)})` : '';
   throw new CommandError(`not up again after ${limit}: ${cause.text}${detail}`, exitCodes.notUpAgain);

@@ -274,7 +274,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   /**
    * Returns the elected leader of a service, or `null` if it has none. The view can be a moment behind the registry.
-   * A leader is always a local instance, also while a view with `nearest` shows another region.
+   * A leader is always a local instance, even while a view with `nearest` shows another region.
    * @param environment is needed if the client has no environment, and the service has several elections
    * @throws the same errors as `get`
    */

@@ -52,7 +52,7 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Gives the lock to the next client. Call it after your work has stopped, also if the lock was lost. It never throws,
+   * Gives the lock to the next client. Call it after your work has stopped, even if the lock was lost. It never throws,
    * takes at most 3 s, and may be called more than once.
    * @returns false if no member has confirmed the release. The lock is then free when its ttl is over
    */

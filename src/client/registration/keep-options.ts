@@ -91,7 +91,7 @@ export function reportFailure(
   warn(`${problem}: ${reason}`, 'ManifestHeartbeatWarning');
 }
 
-/** Reports the end of the failures, also as a warning if `reportFailure` has written one. */
+/** Reports the end of the failures, and writes a warning too if `reportFailure` has written one. */
 export function reportRecovery(
   instance: InstanceKey,
   { onFailure, onRecovered }: KeepOptions,

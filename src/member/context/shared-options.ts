@@ -15,7 +15,7 @@ export const servingOptions = [
 
 /**
  * Options that should be equal on all members, because each member applies its own value to the clients that call it. Add new
- * options only at the very end: members compare the values by position, also with members of other releases.
+ * options only at the very end: members compare the values by position, even with members of other releases.
  */
 export const sharedOptions = [
   'auth-token',

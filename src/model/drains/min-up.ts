@@ -11,7 +11,7 @@ export function minimumIn(environment: string | undefined, minimum: number): num
   return isPreview(environment) ? 0 : Math.min(minimum, maxMinUp);
 }
 
-/** Returns the minimum that metadata declares: a whole number, also as a string. Any other value guards nothing. */
+/** Returns the minimum that metadata declares: a whole number, which may be a string. Any other value guards nothing. */
 export function minUpOf({ min_up: declared, environment }: MetadataHeader): number | undefined {
   if (typeof declared === 'string')
     return /^\d+$/.test(declared) ? minimumIn(environment, Number(declared)) : undefined;

@@ -38,7 +38,7 @@ export interface ChangeSourceCommand {
   readonly doubts?: readonly InstanceKey[] | undefined;
   /** If this is absent, the source keeps its position. */
   readonly position?: number | undefined;
-  /** If `inSync` is true, this replaces the omissions of the source, also by its absence. */
+  /** If `inSync` is true, this replaces the omissions of the source, even when it is absent. */
   readonly omitted?: Omissions | undefined;
   readonly inSync: boolean;
   readonly close: boolean;

@@ -16,7 +16,7 @@ export interface Subscriber {
   failed(error: unknown): void;
 }
 
-/** What a member offers to a subscriber. It serves its own state, also without a leader, until the call's signal is aborted. */
+/** What a member offers to a subscriber. It serves its own state, even without a leader, until the call's signal is aborted. */
 export interface Following {
   readonly clock: Clock;
   position(): IndexOrigin & { readonly revision: number };

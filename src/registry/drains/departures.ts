@@ -23,7 +23,7 @@ export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'
   /** The name of the node in lower case. */
   readonly node: string;
   readonly place?: string;
-  /** The spelling, also if it equals the name. It is absent below `spellingsLevel`, and if the name can have no other one. */
+  /** The spelling, even if it equals the name. It is absent below `spellingsLevel`, and if the name can have no other one. */
   readonly consul_name?: string;
   readonly leaseId: number;
   readonly lifeMs: number;

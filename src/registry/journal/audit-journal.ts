@@ -11,7 +11,7 @@ export const auditLimits = {
 /** This feature level adds revoked locks and deleted folders of keys to the audit. */
 export const clientAuditLevel = 10;
 
-/** An entry stands for the equal reads, refusals or deletions that one member served within this time after the first. */
+/** Identical reads, refusals or deletions on one member are merged into one audit entry within this window. */
 export const combinedForMs = 3_600_000;
 
 /** One command carries at most this many reports. With the longest texts, they take 100 KB. */

@@ -11,7 +11,7 @@ const timeoutMs = 15_000;
  * Sends a request for keys or sessions to the member that served this page. `askMember` cannot do that, because Consul's
  * API has errors in plain text, and 64-bit numbers that `JSON.parse` would round.
  * @param path the path below `/v1/`, with its query
- * @returns the JSON text of the result, also for a failed transaction. It is empty if a read has found nothing.
+ * @returns the JSON text of the result, even for a failed transaction. It is empty if a read has found nothing.
  * @throws RegistryError
  */
 export async function askConsul(method: 'GET' | 'PUT', path: string, body: string | null = null): Promise<string> {

@@ -27,7 +27,7 @@ export interface ServicePast {
   readonly expectations: readonly ClusterEvent[];
 }
 
-/** Feeds the rosters. It pauses after each change, also after one that only the time has made. */
+/** Feeds the rosters. It pauses after each change, even after one that only the time has made. */
 export function* stepsOf(replay: Replay, past: ServicePast): Iterable<Moment> {
   const { service, events, boots, expectations, untilMs } = past;
   const { rosters } = replay;

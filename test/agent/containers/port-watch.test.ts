@@ -203,7 +203,7 @@ test('an upgrade writes nothing about a working port from EXPOSE', async () => {
   expect([await hasTrafficAfter(11), await changes()]).toEqual([true, before]);
 });
 
-test('the log names settings without effect once, also if the container restarts', async () => {
+test('the log names settings without effect once, even if the container restarts', async () => {
   const { host, run } = hostWith('open');
   await host.start();
   for (const seconds of [11, 1]) {

@@ -9,7 +9,7 @@ const never = () => {};
 const put = { method: 'PUT', body: '{}' };
 
 describe('a forwarded request', () => {
-  test('goes to the next member if the first is down, also if it is a write', async () => {
+  test('goes to the next member if the first is down, even if it is a write', async () => {
     const [down, up] = [await scriptedMember(), await scriptedMember()];
     down.stop();
     const agent = await startForwarder([down, up]);

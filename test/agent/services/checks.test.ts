@@ -121,7 +121,7 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('the thresholds apply after the first result, also to a script without output', async () => {
+test('the thresholds apply after the first result, even to a script without output', async () => {
   const statuses = ['passing', 'critical', 'passing', 'critical', 'critical', 'passing', 'passing'] as const;
   const left = [...statuses];
   const { time, runner, changes } = runnerWith(async () => ({ status: left.shift() ?? 'passing', output: '' }));

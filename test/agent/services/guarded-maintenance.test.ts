@@ -179,7 +179,7 @@ describe('the drain of a node', () => {
     expect(await statesOf(host)).toEqual({ node: 'up', resting: 'unhealthy' });
   });
 
-  test('by hand outlasts a reboot, also for a service that registers again, and ends for all', async () => {
+  test('by hand outlasts a reboot, even for a service that registers again, and ends for all', async () => {
     const host = await hostWith({ kept: undefined, anew: undefined });
     await drain(host, {});
     await host.put('service/deregister/anew');

@@ -209,7 +209,7 @@ describe('tokens', () => {
     expect(await host.get('services')).toEqual({});
   });
 
-  test('change only what they may write, also while no member responds', async () => {
+  test('change only what they may write, even while no member responds', async () => {
     const host = await started({ tokens: { agent: adminToken } });
     await host.put('service/register', web, ofWeb);
     expect(await host.put('check/pass/service:web', undefined, alsoOfWeb)).toBe(200);

@@ -119,7 +119,7 @@ test('an agent that restarts with another address keeps its name, and with anoth
   expect(await host.atMember(path)).toBeNull();
 });
 
-test("the health at the agent shows an operator's drain, also after the members have gone", async () => {
+test("the health at the agent shows an operator's drain, even after the members have gone", async () => {
   const host = await started({ services: [inFile({ Name: 'drained' })] });
   const health = async () => (await host.send('GET', 'health/service/name/drained?format=text')).body;
   const id = (await member.member.registry.getInstances('drained', {})).value[0]?.id;

@@ -56,7 +56,7 @@ test('a cached listing is not shared with a token that sees less, or more', asyn
 });
 
 test.each(['services?name=web', 'services?name=none', 'services/web/instances', 'history', 'sd/prometheus'])(
-  '%s says that it is filtered, and has another ETag, also through a gateway',
+  '%s says that it is filtered, and has another ETag, even through a gateway',
   async (path) => {
     for (const url of [apis.url, apis.gateway]) {
       const { headers } = await get(path, unlimited, url);

@@ -50,7 +50,7 @@ async function deafSession(address: string, localAddress = '127.0.0.1') {
   return session;
 }
 
-/** Unlike `once`, also when it was reset. */
+/** Unlike `once`, this resolves even when the connection was reset. */
 const closeOf = (connection: EventEmitter) => new Promise((resolve) => connection.on('close', resolve));
 
 /** An empty message. */
@@ -356,7 +356,7 @@ describe('connections beyond the limit', () => {
   });
 
   test.runIf(process.platform === 'linux')(
-    'close one that is in use by a client with many, also if another one has as many',
+    'close one that is in use by a client with many, even if another one has as many',
     async () => {
       const rest = await startInside({ limits: { connections: 4 } });
       closers.push(() => rest.close());

@@ -79,7 +79,7 @@ test('a name with Latin letters gets a hash only if another service has its nati
   expect(await found('支付-api')).toEqual(['p']);
 });
 
-test('a stored service keeps its name, also for new instances and through a restart of its only one', async () => {
+test('a stored service keeps its name, even for new instances and through a restart of its only one', async () => {
   const files = new MemoryFiles();
   const old = await start(files, 13);
   await old.add(orders, 'o');

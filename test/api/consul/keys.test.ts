@@ -35,7 +35,7 @@ describe('values', () => {
     expect(await send('GET', 'kv/empty?raw')).toMatchObject({ status: 200, text: '' });
   });
 
-  test('can have 512 KiB, also in a transaction and in a streamed list', async () => {
+  test('can have 512 KiB, even in a transaction and in a streamed list', async () => {
     const Value = Buffer.alloc(maxValueBytes, 0xfe).toString('base64');
     expect(await put('long/a', Buffer.from(Value, 'base64'))).toBe('true');
     expect((await send('PUT', 'txn', transactionOf({ Verb: 'set', Key: 'long/b', Value }))).status).toBe(200);

@@ -91,7 +91,7 @@ test('a blocking query returns when the members change, and when a service takes
   expect(await after(() => member.registry.deregister({ name: 'consul', id: 'a' }))).toEqual(['10.0.0.2']);
 });
 
-test("a user's service keeps the name, also while it fails or is only in another region", async () => {
+test("a user's service keeps the name, even while it fails or is only in another region", async () => {
   const { read, dns, putToConsul, copy } = await startWithMembers();
   await copy('us', 'consul', 'a', '10.1.5.1:8300');
   expect(await dns.find('consul.query.consul')).toEqual(['10.1.5.1']);

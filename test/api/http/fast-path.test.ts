@@ -140,7 +140,7 @@ describe('a connection of the fast path', () => {
     expect(parsed).toEqual([]);
   });
 
-  test('keeps the order of requests that do not wait for responses, also when Fastify takes over', async () => {
+  test('keeps the order of requests that do not wait for responses, even when Fastify takes over', async () => {
     const connection = await (await start()).open();
     await connection.write(registration, heartbeat, request('GET /v1/services/mail'), last);
     expect((await connection.closed).match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(['201', '204', '404', '200']);

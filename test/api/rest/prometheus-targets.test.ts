@@ -227,7 +227,7 @@ test('a long list whose end cannot be confirmed is broken off, not cut short', a
 describe.each([
   ['a member', startInside],
   ['a gateway', startInFront],
-])('Prometheus asks %s', (_, start) => {
+])('the targets that %s gives to Prometheus', (_, start) => {
   let testServer: RestTestServer;
   let documented: Documented;
   beforeEach(async () => {
@@ -246,7 +246,7 @@ describe.each([
   };
   const idsIn = (body: unknown) => (body as TargetGroup[]).map(({ labels }) => labels.__meta_manifest_instance_id);
 
-  test('and receives every instance with a REST interface, as the list would show them', async () => {
+  test('include every instance with a REST interface, and accept the filters of a list', async () => {
     await register({ metadata: { tags: ['core'] } });
     await register({ id: 'b-2', interfaces: { CLI: 'bill' } });
     await register({ id: 'b-3', interfaces: { REST: 'http://h:1', gRPC: 'h:2' } });
@@ -264,13 +264,13 @@ describe.each([
     }
   });
 
-  test('and of unhealthy ones, which it would otherwise stop to look at', async () => {
+  test('include unhealthy instances, so that Prometheus keeps scraping them', async () => {
     await register();
     testServer.fake.turn('unhealthy');
     expect((await ask()).body).toMatchObject([{ labels: { __meta_manifest_status: 'unhealthy' } }]);
   });
 
-  test('and is not sent what it has', async () => {
+  test('are not sent again while their ETag matches', async () => {
     await register();
     const { headers } = await ask();
     const again = await ask('', { 'if-none-match': headers.etag ?? '' });
@@ -280,7 +280,7 @@ describe.each([
     expect(idsIn((await ask('', { 'if-none-match': headers.etag ?? '' })).body)).toEqual(['billing-1', 'billing-2']);
   });
 
-  test('and receives 503 instead of an empty list from an unavailable registry', async () => {
+  test('fail with 503, and are not an empty list, while the registry is unavailable', async () => {
     await register();
     testServer.fake.failure = new RegistryError('service_unavailable', 'No leader.', { retryAfterSeconds: 1 });
     expect((await ask()).status).toBe(503);

@@ -195,7 +195,7 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         expect([updated.status, (updated.body as InstanceRecord).metadata]).toEqual([200, {}]);
       });
 
-      test('an update with a record that was read, also of a draining instance', async () => {
+      test('an update with a record that was read, including that of a draining instance', async () => {
         await register();
         await ask({ method: 'PATCH', path: `${instance}/maintenance`, json: { draining: true } });
         const { body } = await ask({ path: instance });

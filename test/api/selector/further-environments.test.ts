@@ -67,7 +67,7 @@ test.each([
   ['metadata.environment=staging-uat', [3]],
   ['instance_id=at-3', [3]],
   ['datacenter=*', [0, 1]],
-])('the filter "%s" finds %j, also through a gateway', async (filter, numbers) => {
+])('the filter "%s" finds %j, even through a gateway', async (filter, numbers) => {
   for (const url of [apis.url, apis.gateway]) {
     expect(await read(`services/web/instances?${filter}`, undefined, url)).toEqual(numbers);
     expect(await read(`services?service=web&${filter}`, undefined, url)).toEqual(numbers);

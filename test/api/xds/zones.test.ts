@@ -52,7 +52,7 @@ test('the region counts before the zone, and a zone can be a number', async () =
   for (const zone of ['', 'empty']) expect(await portsFor(zone)).toEqual([[1, 2, 3], [4]]);
 });
 
-test('a stock client stays in its zone until that drains or dies, also through a gateway', {
+test('a stock client stays in its zone until that drains or dies, even through a gateway', {
   timeout: 2 * timeoutMs,
 }, async () => {
   const { registry } = running.member;

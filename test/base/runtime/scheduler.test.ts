@@ -177,7 +177,7 @@ describe('work in slices', () => {
   });
 });
 
-test('the end of a turn is one moment for all who wait for it, and each turn has its own', async () => {
+test('end() resolves all waiters of one event-loop pass together', async () => {
   for (const name of ['first', 'second']) {
     for (const who of ['a', 'b']) void scheduler.end().then(piece(`${who} in the ${name}`, 0));
     expect(timers).toHaveLength(1);

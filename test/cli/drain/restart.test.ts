@@ -190,7 +190,7 @@ describe('after the command', () => {
     });
   });
 
-  it('a process that keeps its lease counts in the end, with a warning, also with a very short --wait', async () => {
+  it('a process that keeps its lease counts in the end, with a warning, even with a very short --wait', async () => {
     const run = registry.start({ waitMs: 1_000 });
     await pass(6_000);
     for (let i = 0; i < 6; i++) await registry.heartbeat('b-1');

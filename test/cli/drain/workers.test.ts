@@ -74,7 +74,7 @@ it.each([
   expect(await draining()).toEqual([]);
 });
 
-it('the id of a worker that has left still names its server, also for the undo', async () => {
+it('the id of a worker that has left still names its server, even for the undo', async () => {
   await stop('a2');
   const target = targetOf('a2');
   expect(await target.drain()).toBe('draining');
@@ -83,7 +83,7 @@ it('the id of a worker that has left still names its server, also for the undo',
   expect(await findHeir(client, { name, id: 'a2' })).toEqual({ name, id: 'a1' });
 });
 
-it('a restart waits, also without --wait, for the heartbeat that shows an instance to be a peer', async () => {
+it('a restart waits, even without --wait, for the heartbeat that shows an instance to be a peer', async () => {
   await start('peer', 2);
   const target = targetOf('a1', { min_up: 2 });
   await expect(target.drain()).rejects.toThrow(TooEarly);

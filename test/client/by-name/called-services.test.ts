@@ -47,7 +47,7 @@ test.each(['a client', 'a view'])('calls through %s that is behind share one rea
   expect(read).toHaveBeenCalledTimes(1);
 });
 
-test('a new caller finds a service that has just registered, also if an earlier one has missed it', async () => {
+test('a new caller finds a service that has just registered, even if an earlier one has missed it', async () => {
   const { client, add } = await billing('closed');
   freezeWatches(client);
   await expect(fetchByName(client)('http://shop/')).rejects.toMatchObject({ code: 'service_not_found' });

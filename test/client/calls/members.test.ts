@@ -67,7 +67,7 @@ describe('the members that a client knows', () => {
     ]);
   });
 
-  test('are used again after a failure if a gateway responds, also if it does not serve the status', async () => {
+  test('are used again after a failure if a gateway responds, even if it does not serve the status', async () => {
     const registry = new StatusOnly('a', 'b');
     registry.failure = new RegistryError('not_found', 'No such path.');
     expect(await registry.isUsedAfterFailure()).toBe(true);

@@ -153,7 +153,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(view.size).toBe(0);
     });
 
-    test('with the filter status=up has the presumed instances, also if it begins after the restart', async () => {
+    test('with the filter status=up has the presumed instances, even if it begins after the restart', async () => {
       const presumed = { ...record('web', 'two', 2, 'unknown'), presumed: 'up' } as const;
       const { view } = await follow(stateOf(3, one, presumed, record('web', 'three', 3, 'unknown')), { status: 'up' });
       expect(ids(view)).toEqual(['one', 'two']);

@@ -201,7 +201,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(latest.state).toBe('stopped');
     });
 
-    test('is left alone once another process registered it, also by stop', async () => {
+    test('is left alone once another process registered it, even by stop', async () => {
       const there = await member();
       const told: unknown[] = [];
       const kept = await clientOf([there]).keepRegistered(registration, {
@@ -559,7 +559,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect((await there.fake.list({})).value.instances).toMatchObject([{ version: '2.0.0' }]);
     });
 
-    test('but not if the registry rejects the deregistration', async () => {
+    test('unless the registry refuses the deregistration', async () => {
       const there = await member();
       const client = clientOf([there]);
       await client.register(registration);
@@ -570,21 +570,21 @@ describe.each(protocols)('over %s', (protocol) => {
       await kept.stop();
     });
 
-    test('but not by a deregistration whose signal was aborted before', async () => {
+    test('unless the signal of the deregistration was already aborted', async () => {
       const client = clientOf([await member()]);
       const kept = await client.keepRegistered(registration, soon);
       expect(await failureOf(client.deregister(kept, { signal: AbortSignal.abort('no') }))).toBe('no');
       expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
     });
 
-    test('and stays listed where that is asked for', async () => {
+    test('by stop with deregister: false, which leaves it listed', async () => {
       const there = await member();
       const kept = await clientOf([there]).keepRegistered(registration);
       expect(await kept.stop({ deregister: false })).toMatchObject({ outcome: 'left' });
       expect(await listed(there.fake)).toEqual(['billing-1']);
     });
 
-    test('and reports that the instance stays listed if the client was closed first', async () => {
+    test('when its client closes, and a later stop reports that it stays listed', async () => {
       const there = await member();
       const client = clientOf([there]);
       const kept = await client.keepRegistered(registration);
@@ -631,7 +631,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await listed(there.fake)).toEqual([]);
     });
 
-    test('and reports the failure if no member can be reached', async () => {
+    test('by stop, which reports a failure if no member can be reached', async () => {
       const there = await member();
       const kept = await clientOf([there], { timeoutMs: 500 }).keepRegistered(registration);
       await there.die();
@@ -701,7 +701,7 @@ describe.each(protocols)('over %s', (protocol) => {
       await kept.stop();
     });
 
-    test('waits at most about a minute, also if a proxy asks for a day', async () => {
+    test('waits at most about a minute, even if a proxy asks for a day', async () => {
       const there = await member();
       there.fake.failure = new RegistryError('service_unavailable', 'Maintenance.', { retryAfterSeconds: 86_400 });
       const waitsMs: number[] = [];

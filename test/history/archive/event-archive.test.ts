@@ -410,7 +410,7 @@ test.each<[string, string, (table: Buffer) => Buffer]>([
 });
 
 // Members copied one or two changes per request.
-test('another member gets a full page, also if 100 events are a little too large for one', async () => {
+test('another member gets a full page, even if 100 events are a little too large for one', async () => {
   const instance = {
     ...listed('billing', 'i', 1),
     registration: registration('billing', 'i', { text: 'x'.repeat(2_000) }),

@@ -88,7 +88,7 @@ test('a cluster at an earlier feature level knows no mass silence', () => {
   expect([hosts.states(), hosts.silences]).toEqual([{ unhealthy: 6 }, []]);
 });
 
-test('hosts that died one after another are no mass silence, also after a restart of the registry', () => {
+test('hosts that died one after another are no mass silence, even after a restart of the registry', () => {
   const hosts = new Hosts(600, 0);
   for (const host of upTo(7)) hosts.addAgent(host);
   for (const living of [5, 3, 1]) hosts.hear(upTo(living), 40);

@@ -126,7 +126,7 @@ test('each event is on exactly one page of the history, and times select events 
   expect((await page({ cluster_events: true, since: second?.at, until: third?.at })).cluster_events).toEqual([second]);
 });
 
-test('a watch that asks gets the events in their place among the changes, also when it resumes', async () => {
+test('a watch that asks gets the events in their place among the changes, even when it resumes', async () => {
   await start();
   const { revision: from } = await register('zero');
   const [asking, filtered, plain] = [

@@ -98,7 +98,7 @@ test('a member that reaches only a follower learns from it that it is far behind
   await expect(count()).rejects.toMatchObject(refusal);
 });
 
-test('a member that is cut off keeps answering, also while it catches up afterwards', async () => {
+test('a member that is cut off keeps answering, even while it catches up afterwards', async () => {
   const { cluster, leader, third, pass, register, count, cutFrom, stopLog } = await runningCluster();
   cutFrom(leader);
   cutFrom(third);

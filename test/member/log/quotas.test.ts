@@ -58,7 +58,7 @@ test('the last eighth of the memory is for listed instances, which cannot exceed
   expect(add(1.1 * memoryBytes)).toThrow('max-state-bytes');
   expect(again(2_000, 1.1 * memoryBytes)).not.toThrow();
   expect(again(2_000, memoryBytes)).toThrow('max-state-bytes');
-  // Also when a quota was lowered.
+  // This holds even when a quota was lowered.
   expect(again(1_000, memoryBytes / 2)).not.toThrow();
 });
 

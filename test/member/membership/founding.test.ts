@@ -103,7 +103,7 @@ describe('a new data directory', () => {
       says({ ...earlier, membership: { ...initialMembership(ids), joined }, address: 'c:1' }),
       0,
     );
-    // Also when these members are restarted.
+    // This holds even when these members are restarted.
     for (const nowMs of [longMs, 100 * recentMs]) {
       expect(founding.proposal(nowMs)).toBeNull();
       expect(codesOf(founding.diagnose(nowMs))).toBe('directory-changed a; needs-replacement a; configured-alone a');
@@ -536,7 +536,7 @@ describe('a founded member', () => {
     expect(founding.isServing(0)).toBe(true);
   });
 
-  test('does not serve an old copy from before others joined, also if it has applied more entries than they have', () => {
+  test('does not serve an old copy from before others joined, even if it has applied more entries than they have', () => {
     const founding = member({ founders: disks('a1'), hasVoted: true });
     founding.applied(200, initialMembership(['a']));
     const membership = { ...initialMembership(['a', 'b']), joined: [{ id: 'b', incarnation: 'b1', address: 'b:1' }] };
@@ -567,7 +567,7 @@ describe('a founded member', () => {
     ]);
   });
 
-  test('asks for --peers when a founder has no address of the others, also without a majority', () => {
+  test('asks for --peers when a founder has no address of the others, even without a majority', () => {
     const founding = member({ founders: disks('a1', 'b1', 'c1'), hasVoted: true, configured: ['a'] });
     expect(codesOf(founding.diagnose(0))).toBe('peers-only-self a');
   });

@@ -120,7 +120,7 @@ test('a member with a copy of its data directory from before others joined serve
   expect((await cluster.member('a').failed).message).toContain('is damaged or out of date');
 });
 
-test('a copy from before others joined stops when they return, also if it has more entries than they have', async () => {
+test('a copy from before others joined stops when they return, even if it has more entries than they have', async () => {
   cluster = new MemoryCluster({ snapshotEveryEntries: 30, keepEntries: 5 }, clock);
   await cluster.startWith(['a'], 'a');
   await cluster.member('a').registry.register(registration('early'));
@@ -218,7 +218,7 @@ test('a new member that fails does not stop a cluster in which another one is lo
   await votersAre((voters) => voters.join() === 'a,b,d', 'a');
 });
 
-test('a member that joined learns that it was removed, also when it comes back later', async () => {
+test('a member that joined learns that it was removed, even when it comes back later', async () => {
   await founded();
   await join('d');
   await join('e');
@@ -270,7 +270,7 @@ test('a removed member reports its removal, and disturbs nobody', async () => {
   expect(cluster.member(other).status().term).toBe(term);
 });
 
-test('hands the leadership to the member that an operator names, also to remove the leader', async () => {
+test('hands the leadership to the member that an operator names, which allows removing the leader', async () => {
   await founded();
   const leader = await cluster.leader();
   const [next = '', other = ''] = ['a', 'b', 'c'].filter((id) => id !== leader);

@@ -122,7 +122,7 @@ describe('a registration with an idempotency key', () => {
   });
 });
 
-test('services that need each other can register again after the registry lost its data, also if dependencies are checked', async () => {
+test('services that need each other can register again after the registry lost its data, even if dependencies are checked', async () => {
   const { registry } = new RegistryWorld({ validateDependencies: true });
   const billing = { ...record('one'), metadata: { dependencies: ['orders'] } };
   await expect(registry.register(billing)).rejects.toMatchObject({ code: 'dependency_not_found' });

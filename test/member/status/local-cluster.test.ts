@@ -217,7 +217,7 @@ describe('the status of the cluster', () => {
     expect(members[2]).toMatchObject({ term: 0, lag: null, version: '' });
   });
 
-  test('has the time since the last report of each other member, also after its process has ended', async () => {
+  test('has the time since the last report of each other member, even after its process has ended', async () => {
     cluster.heard('a', reportOf());
     nowMs += 700;
     cluster.exited('a');
@@ -439,7 +439,7 @@ describe('the status of the cluster', () => {
     expect([alerts(), cluster.ownReport().failovers]).toEqual(['', 0]);
   });
 
-  test('names a member that restarts again and again, also after the leaders have restarted that noticed it', () => {
+  test('names a member that restarts again and again, even after the leaders have restarted that noticed it', () => {
     const restart = () => {
       cluster.heard('c', reportOf({ uptimeSeconds: 60 }));
       cluster.exited('c');
@@ -834,7 +834,7 @@ test.each([
   ['this', { dataFindings: [finding('missing-files', ['a'], ['member.json'])] }],
   ['an earlier', { dataAdvice: 'Do not restart a.' }],
 ])(
-  'a problem with the data of a member of %s release is known at the others, also after it has stopped',
+  'a problem with the data of a member of %s release is known at the others, even after it has stopped',
   (_, report) => {
     cluster.heard('a', reportOf(report));
     cluster.exited('a');

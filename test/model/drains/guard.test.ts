@@ -29,7 +29,7 @@ test('a refusal lists no instance of another environment', () => {
   expect(shortfallOf(instances, ['a'])).toMatchObject({ instances: 1, counting: [], impossible: true });
 });
 
-test('a whole number declares a minimum, also as a string, and no other value does', () => {
+test('a whole number declares a minimum, even as a string, and no other value does', () => {
   const read = (values: readonly unknown[]) => values.map((min_up) => minUpOf({ min_up }));
   expect(read([2, '2', 0, '007', 1e30, '9'.repeat(400)])).toEqual([2, 2, 0, 7, maxMinUp, maxMinUp]);
   const others = [undefined, null, true, -1, 1.5, '', ' 2', '2\n', '-1', '1.0', '1e1', '50%', [2], {}];
@@ -94,7 +94,7 @@ test('a refusal names a warning', () => {
   expect(refusalOf([instance('a'), warned('b')], ['a'], 1)?.message).toContain('b has a warning.');
 });
 
-test('a refusal reports when too few instances are registered, also for two instances that leave together', () => {
+test('a refusal reports when too few instances are registered, even for two instances that leave together', () => {
   expect(refusalOf([instance('a'), instance('b'), instance('c')], ['a', 'b'], 2)?.message).toContain(
     'billing has only 3 registered instances at the moment. If another instance is restarting, try again when it is back.',
   );

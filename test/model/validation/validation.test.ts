@@ -32,8 +32,8 @@ function refusal(work: () => unknown): RegistryError {
 
 const a = (length: number) => 'a'.repeat(length);
 
-describe('a registration is taken', () => {
-  test('and completed: an id is made, times are the defaults, metadata is empty', () => {
+describe('a registration is accepted', () => {
+  test('without optional fields, and gets a generated id, the default times and empty metadata', () => {
     expect(parse({ id: undefined })).toEqual({
       ...valid,
       id: 'billing-made',

@@ -210,7 +210,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/member.ts',
     search: '    this.#reportMissedTicks();\n    receive(',
     replacement: '    receive(',
-    caughtBy: [{ test: 'test/member/member.test.ts', named: 'vouches for nothing, also before its first tick' }],
+    caughtBy: [{ test: 'test/member/member.test.ts', named: 'vouches for nothing, even before its first tick' }],
   },
   {
     problem: null,

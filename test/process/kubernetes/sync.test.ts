@@ -151,7 +151,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
     expect(await appliedSlices()).toBe(0);
   });
 
-  test('keeps exporting after a namespace is deleted with its Role, also after a restart with a credential plugin', async () => {
+  test('keeps exporting after a namespace is deleted with its Role, even after a restart with a credential plugin', async () => {
     const [main, preview] = [await Namespace.create(kubernetes, 'main'), await Namespace.create(kubernetes, 'preview')];
     const kubeconfig = await main.grantByChart({ namespaces: ['main', 'preview'] });
     const start = () => sync('deleted', kubeconfig, '--namespace=main', '--namespace=preview');

@@ -222,7 +222,7 @@ test.each(['SIGTERM', 'SIGKILL'] as const)('a follower that restarts after %s ca
   expect(await eu.revision()).toBe(before + 1);
 });
 
-test('the copies of a region that lost its data stay, also after a restart of the follower', async () => {
+test('the copies of a region that lost its data stay, even after a restart of the follower', async () => {
   await allCopied();
   const earlier = idsOf(await eu.instances('datacenter=ap'));
   const following = followingOf(eu, ap);

@@ -8,7 +8,7 @@ import { projectDirectory } from '../../harness/python.ts';
 import { buildPackage, builds, buildsWithLevels, compiler } from './packages.ts';
 import { entryPoints, exportsOf, surface } from './surface.ts';
 
-/** @returns what a program of Node.js prints, also if it fails */
+/** @returns what a program of Node.js prints, even if it fails */
 async function outputOf(parameters: readonly string[], cwd: string): Promise<string> {
   const { stdout, stderr } = await promisify(execFile)(process.execPath, parameters, { cwd }).catch((error) => error);
   return `${stdout}${stderr}`;

@@ -17,7 +17,7 @@ function textsIn(directory: string, pattern: RegExp): string[] {
     .map((name) => readFileSync(join(directory, name), 'utf8'));
 }
 
-/** The names that a file of type declarations exports, also through `export *`. */
+/** The names that a file of type declarations exports, even through `export *`. */
 export function exportsOf(file: string): string[] {
   const text = readFileSync(file, 'utf8');
   const captured = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, part = '']) => part);

@@ -131,7 +131,7 @@ describe.for([
     expect(Math.abs(callsOf('a') - 600)).toBeLessThan(75);
   });
 
-  check('takes its retries and its timeout from the service, also when they change', async () => {
+  check('takes its retries and its timeout from the service, even when they change', async () => {
     const name = `policy-${suffix}`;
     const [flaky, stuck] = [await startOwnBackend('flaky', 'flaky'), await startOwnBackend('stuck', 'stuck')];
     await register(name, flaky);

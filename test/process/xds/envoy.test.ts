@@ -76,7 +76,7 @@ describe.skipIf(lacksEnvoy)('Envoy', () => {
     await reaches(envoy, 'web', ['b'], true);
   });
 
-  test('reaches only the instances that its limited token may read, also after the token is narrowed', async () => {
+  test('reaches only the instances that its limited token may read, even after the token is narrowed', async () => {
     const cluster = await startMember();
     const add = async (name: string, environment: string) => {
       const { record } = await startInstance(`${name}-${environment}`);
@@ -111,7 +111,7 @@ describe.skipIf(lacksEnvoy)('Envoy', () => {
     await reaches(envoy, 'web', ['a']);
   });
 
-  test('uses clusters that are added or changed in a file, also for a service that it already follows', async () => {
+  test('uses clusters that are added or changed in a file, even for a service that it already follows', async () => {
     const cluster = await startMember();
     await register(cluster, 'a');
     const path = join(cluster.directory, 'clusters.json');

@@ -105,7 +105,7 @@ describe('ReadIndex on the leader (dissertation, section 6.4)', () => {
     expect(core.reads).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test('and also when a heartbeat happens to begin the round, where nobody will ever answer', () => {
+  test('a member that is the whole cluster confirms a round that a heartbeat began, although no peer responds', () => {
     const core = new LoneCore(restored({ voters: ['a'] }));
     core.lead();
     core.core.readIndex(1);

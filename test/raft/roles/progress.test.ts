@@ -80,7 +80,7 @@ describe('a peer being probed', () => {
 });
 
 describe('a peer being replicated to', () => {
-  test('gets appends one behind the other, up to the limit in number', () => {
+  test('gets pipelined appends up to the limit on their number', () => {
     const peer = replicating();
     for (const lastIndex of [11, 12, 13]) {
       expect(peer.permission).toBe('entries');
@@ -92,7 +92,7 @@ describe('a peer being replicated to', () => {
     expect([peer.permission, peer.view(true).inflightAppends]).toEqual(['entries', 1]);
   });
 
-  test('and up to the limit in bytes, which acknowledgements free again', () => {
+  test('gets pipelined appends up to the limit in bytes, and more after an acknowledgement', () => {
     const peer = replicating();
     peer.appendSent(11, 60, 0);
     peer.appendSent(12, 60, 0);

@@ -241,7 +241,7 @@ describe.each([
     }
   });
 
-  test('and its pages, one after another, are the whole list with nothing twice', () => {
+  test('in pages that together are the whole list, without duplicates', () => {
     const world = new RandomCatalog(seed, sliceLooks);
     for (let step = 0; step < 300; step++) world.step();
     const { catalog } = world;

@@ -21,7 +21,7 @@ describe.each([
   { level: serviceOrderLevel - 1, order: byLease },
   { level: serviceOrderLevel, order: ['api 0', 'api 3', 'web 1', 'web 2'] },
 ])('at feature level $level, instances become unknown in the order $order', ({ level, order }) => {
-  test('at a cold start, also on a member that began with a snapshot', () => {
+  test('at a cold start, even on a member that began with a snapshot', () => {
     const machine = found(level);
     for (const [name, id] of keys) machine.register(name, id);
     const other = Object.assign(new MachineDriver(), { state: throughSnapshot(machine.state) });

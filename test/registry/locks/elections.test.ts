@@ -106,7 +106,7 @@ describe('the next leader is elected in the same entry', () => {
 });
 
 describe.each(unnoticed)('if a confirming leader $cause', (way) => {
-  test('the next one is elected when it confirms, also after a snapshot', () => {
+  test('the next one is elected when it confirms, even after a snapshot', () => {
     const machine = begin(way, confirming);
     const token = machine.tokenOf('a');
     way.lose(machine);

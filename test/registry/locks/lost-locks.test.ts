@@ -7,7 +7,7 @@ import { LockDriver, lockStep } from './lock-driver.ts';
 
 const lossOf = (n: number, length: number) => ({ node: `${n}`.padEnd(length, 'x'), atLeaseMs: 1, atWallMs: 1 });
 
-test('the limit in bytes has room for all nodes with usual names, also if they lose several locks', () => {
+test('the limit in bytes has room for all nodes with usual names, even if they lose several locks', () => {
   const lost = new LostLocks();
   for (let n = 0; n < maxSessions + 100; n++) lost.add(lossOf(n % maxSessions, 100), maxLostLockBytes);
   expect(lost.size).toBe(maxSessions);

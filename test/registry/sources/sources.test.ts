@@ -145,7 +145,7 @@ describe('a change', () => {
     expect(listed('a')?.maintenance?.draining).toBe(true);
   });
 
-  test('gives a source at most half of the memory, also after a snapshot', () => {
+  test('gives a source at most half of the memory, even after a snapshot', () => {
     const puts = Array.from({ length: 200 }, (_, number) => putOf('prod', String(number)));
     const command = changing('prod', leaseId, { puts, quota: { instances: 10_000, bytes: 100_000 } });
     const restored = throughSnapshot(machine.state);

@@ -82,7 +82,7 @@ test.each([
   expect([response.status, response.body.field]).toEqual([400, field]);
 });
 
-test('a batch renews only the own instances, also if it knows the lease of another one', async () => {
+test('a batch renews only the own instances, even if it knows the lease of another one', async () => {
   const token = await member.create('batch', { write: ['a*a', '*-prod'] });
   const names = ['aa', 'aba', 'x-prod', 'a', 'ab', 'x-prod-2'];
   const registered = await Promise.all(names.map((name) => member.member.registry.register(instanceOf(name))));

@@ -137,7 +137,7 @@ test('a key that the issuer withdraws ends its tokens and their watches, and no 
   await expect.poll(async () => (await whoAmI(withdrawn)).status, { timeout: 10_000 }).toBe(200);
 });
 
-test('an issuer that is down costs no lease, also after a restart and when tokens run out', async () => {
+test('an issuer that is down costs no lease, even after a restart and when tokens run out', async () => {
   const [token, expired] = [await sign(), await sign({ exp: inSeconds(-60) })];
   const renew = async (each: string) =>
     (await member.ask(each, 'PUT', '/v1/services/billing/billing-1/heartbeat')).status;

@@ -141,7 +141,7 @@ test('notices each change of a service whose counts it has cached', () => {
   expect(serving).toEqual([10, 9, 8, 8, 7]);
 });
 
-test('needs attention below the greatest minimum of an environment, also if nothing has failed', () => {
+test('needs attention below the greatest minimum of an environment, even if nothing has failed', () => {
   const problems = () => readsOf(world).overview.problems.filter(({ service }) => service === 'mail');
   world.start('mail/a', { ...production, min_up: 1 });
   world.start('mail/b', { ...production, min_up: '2' });

@@ -167,7 +167,7 @@ describe('dependencies', () => {
     }
   };
 
-  test('follows the chain to its root, also in a cycle of services that are gone', async () => {
+  test('follows the chain to its root, even in a cycle of services that are gone', async () => {
     crashInTurn('db', 'api', 'web');
     await expectWhy('web', 'dependency', '(web → api → db): instance a crashed with exit code 7.');
     expect((await expectWhy('db', 'crash', 'exit code 7')).affected).toEqual(['api', 'web']);

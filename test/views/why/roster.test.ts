@@ -55,7 +55,7 @@ test('ends an outage when its vacancy lapses', async () => {
   expect(await stage.why('web')).toMatchObject({ cause: 'crash', ended_at });
 });
 
-test('explains an instance that a reboot has lost, also after its return', async () => {
+test('explains an instance that a reboot has lost, even after its return', async () => {
   const boot = (id: string) => {
     const node = { name: 'c', address: '10.0.0.3', meta: {}, version: '0.4.0' };
     const { body, own } = toHostedRegistration({

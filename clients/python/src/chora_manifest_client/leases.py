@@ -80,7 +80,7 @@ class Keeper(Protocol):
 
 
 class Leases:
-    """The instances that one client has registered. Thread safe, also in signal handlers."""
+    """The instances that one client has registered. Thread safe, even in signal handlers."""
 
     def __init__(self, calls: RegistryCalls, environment: Optional[str] = None) -> None:
         self._environment = environment

@@ -65,7 +65,7 @@ class Members:
     """The members that a client knows, in an order of its own. It uses the first one that works. The orders are random, so
     clients spread over all members, and return to their own when an outage is over.
 
-    Thread safe without a lock, also in signal handlers: each change is a single assignment. If two threads change the list
+    Thread safe without a lock, even in signal handlers: each change is a single assignment. If two threads change the list
     at the same moment, the next discovery repairs it.
     """
 

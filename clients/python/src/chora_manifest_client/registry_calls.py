@@ -74,7 +74,7 @@ class RetryBudget:
 
 
 class RegistryCalls:
-    """Thread safe without a lock, also in signal handlers."""
+    """Thread safe without a lock, even in signal handlers."""
 
     def __init__(
         self,

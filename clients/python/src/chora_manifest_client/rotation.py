@@ -25,7 +25,7 @@ _Usable = Tuple[Sequence[ServiceRecord], Sequence[int]]
 class Rotation:
     """Chooses instances in turn, for each service separately, or at random if they have different weights.
 
-    Thread safe, also in signal handlers.
+    Thread safe, even in signal handlers.
     """
 
     def __init__(self, chance: Callable[[], float] = system_random) -> None:

@@ -155,7 +155,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             checks: health checks that the members probe, such as ``[{"type": "http", "target": "/health"}]``. They decide the
                 status, which is ``unknown`` until the first probe: this call does not wait for that. The instance needs no
                 heartbeats, unless a check has the type ``ttl``.
-            permanent: the instance stays until it is deregistered, also without heartbeats.
+            permanent: the instance stays until it is deregistered, even without heartbeats.
             candidate: the instance takes part in the election of a leader for its service and environment.
             confirms_handover: when this candidate loses the leadership, the next leader waits until it has called ``resign``,
                 or until its ``unhealthy_after`` has passed. Set this if you pass the instance to a ``HeartbeatManager``.

@@ -27,7 +27,7 @@ _logger = logging.getLogger("chora_manifest_client")
 MISSING = "missing"
 UNCHECKED = "unchecked"
 
-#: Time for the first response, also if the caller's timeout is shorter.
+#: Time for the first response, even if the caller's timeout is shorter.
 _MIN_SECONDS = 1.0
 
 

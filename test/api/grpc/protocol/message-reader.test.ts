@@ -84,7 +84,7 @@ test.each([
   expect(() => reader.next()).toThrow(expect.objectContaining({ code }));
 });
 
-test('a long compressed message is rejected before any work, also if it has no content', () => {
+test('a long compressed message is rejected before any work, even if it has no content', () => {
   const reader = new MessageReader(() => {}, 'gzip');
   const message = Buffer.concat(Array(60_000).fill(gzipSync('')));
   reader.add(withPrefix(message).fill(1, 0, 1));

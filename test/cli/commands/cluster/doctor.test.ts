@@ -104,7 +104,7 @@ test('names a stopped member and the lost redundancy', async () => {
 });
 
 test.each([{}, { rest_address: '' }])(
-  'names a stopped member once, also if --url has its address (%o)',
+  'names a stopped member once, even if --url has its address (%o)',
   async (known) => {
     await servers[2]?.stop();
     reported[2] = { reachable: false, ...known };

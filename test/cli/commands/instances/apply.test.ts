@@ -155,7 +155,7 @@ it.each<[string, () => Buffer | string]>([
   expect(outcome).toEqual({ code: 0, out: 'created db/db\ncreated db/db-2\n', err: '' });
 });
 
-it('takes the output of "list", also after a change', async () => {
+it('takes the output of "list", even after a change', async () => {
   await apply(service('db', 'checks: [{ type: ttl }]'));
   const { out } = await run(['list', '-o', 'yaml', '--url', registry.url]);
   expect((await apply(out)).out).toBe('unchanged db/db\n');

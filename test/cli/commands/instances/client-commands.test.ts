@@ -28,7 +28,7 @@ describe('get', () => {
     expect(fake?.last.url.search).toBe('?instance_id=a-1');
   });
 
-  it('prints a list for a service, also with one instance, and a single record for an instance', async () => {
+  it('prints a list for a service, even with one instance, and a single record for an instance', async () => {
     const { url } = await registry({ body: [recordOf('a', 'a-1')] });
     expect(JSON.parse((await run(['get', 'a', '-o', 'json', '--url', url])).out)).toEqual([recordOf('a', 'a-1')]);
     expect(JSON.parse((await run(['get', 'a', 'a-1', '-o', 'json', '--url', url])).out)).toEqual(recordOf('a', 'a-1'));

@@ -39,7 +39,7 @@ describe('wait', () => {
     });
   });
 
-  it('gives the registry time to respond, also if the wait is shorter', async () => {
+  it('gives the registry time to respond, even if the wait is shorter', async () => {
     const { url } = await member(() => stream(state(5, recordOf('a', 'a-1'))));
     expect((await run(['wait', 'a', '--timeout', '1ms', '--url', url])).code).toBe(0);
   });

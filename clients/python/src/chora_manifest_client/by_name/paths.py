@@ -9,7 +9,7 @@ _DOTS_OR_BACKSLASH = re.compile(r"/(?:\.|%2[eE])|\\")
 
 
 def resolve_dots(path: str) -> str:
-    """Resolves the segments ``.`` and ``..`` as ``fetch`` does, also if they are encoded.
+    """Resolves the segments ``.`` and ``..`` as ``fetch`` does, even if they are encoded.
 
     A backslash is encoded, because some servers take it for a slash.
     """

@@ -46,7 +46,7 @@ def _resignation(name: str, instance_id: str, **fields: object) -> Request:
 
 
 class Candidacy:
-    """It is thread safe, also in signal handlers. In a forked child it does nothing, and never leads."""
+    """It is thread safe, even in signal handlers. In a forked child it does nothing, and never leads."""
 
     def __init__(
         self,

@@ -27,7 +27,7 @@ RETRY_SECONDS = 0.1
 
 
 class Grant:
-    """A grant that has ended never holds again. It is thread safe without a lock, also in signal handlers."""
+    """A grant that has ended never holds again. It is thread safe without a lock, even in signal handlers."""
 
     def __init__(
         self, label: str, fencing_token: int, ttl_seconds: float, sent_at: float, monotonic: Callable[[], float]

@@ -14,7 +14,7 @@ _MAX_IN_SENTENCE = 3
 
 
 def min_up_of(metadata: Mapping[str, Any]) -> Optional[int]:
-    """The minimum that metadata declares: a whole number, also as a string. Any other value guards nothing."""
+    """The minimum that metadata declares: a whole number, which may be a string. Any other value guards nothing."""
     declared = metadata.get("min_up")
     if isinstance(declared, str):
         return int(min(float(declared), MAX_MIN_UP)) if re.fullmatch("[0-9]+", declared) else None
