@@ -143,7 +143,7 @@ export class ManifestClient {
    * Registers an instance and keeps it registered until `stop`, `options.signal` or the end of an `await using` block. Sends
    * heartbeats, and registers again if the registry has lost the instance. If this client already keeps the same instance, this
    * registration replaces the earlier one.
-   * @throws RegistryError if the registry rejects the registration; nothing is thrown afterwards
+   * @throws RegistryError if the registry refuses the registration; nothing is thrown afterwards
    */
   async keepRegistered(registration: RegistrationBody, options: KeepOptions = {}): Promise<KeptRegistration> {
     checkObject('registration', registration);
@@ -241,7 +241,7 @@ export class ManifestClient {
   }
 
   /**
-   * Removes an instance. If this client keeps it registered, its heartbeats end too, unless the registry rejects the
+   * Removes an instance. If this client keeps it registered, its heartbeats end too, unless the registry refuses the
    * request. The history shows the optional `reason`.
    */
   async deregister(instance: Deregistration, options?: RequestOptions): Promise<DeregistrationResult> {
@@ -336,7 +336,7 @@ export class ManifestClient {
   /**
    * Yields each change of the matching instances once and in order, until `options.signal` is aborted or the client is
    * closed. When a member fails, the watch continues at another member.
-   * @throws RegistryError if the registry rejects the query, or if no member responds at the beginning
+   * @throws RegistryError if the registry refuses the query, or if no member responds at the beginning
    */
   watch(query?: InstanceWatchQuery, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void>;
   /** The watch also yields the events of the registry itself if the query has `cluster_events: true`. */

@@ -9,7 +9,7 @@ export function isExpiredToken({ code, problem, message }: RegistryError): boole
   return problem === 'token_expired' || (code === 'unauthorized' && message.startsWith('The token expired at '));
 }
 
-/** Whether a member has rejected a request because it does not know this field, and not because of the field's value. */
+/** Whether a member has refused a request because it does not know this field, and not because of the field's value. */
 export function isUnknownField(field: string, error: unknown): boolean {
   return error instanceof RegistryError && error.field === field && error.message.includes('is not a known field');
 }
@@ -21,7 +21,7 @@ export function cannotGuardError(field: 'min_up' | 'restart'): RegistryError {
   return invalidField(field, message);
 }
 
-/** Whether a member has rejected a request for a token because the member does not know one of its rights yet. */
+/** Whether a member has refused a request for a token because the member does not know one of its rights yet. */
 export function isUnknownRight(error: unknown): boolean {
   return error instanceof RegistryError && error.message.includes('Unrecognized key');
 }

@@ -4,7 +4,7 @@ import { looksLikeFile } from './secret-files.ts';
 
 const { requestMemoryMs } = defaultRegistryLimits;
 
-/** A rule rejects values that are valid separately, but not together. */
+/** A rule refuses values that are valid separately, but not together. */
 export interface OptionRule {
   readonly involves: readonly OptionName[];
   readonly holds: (values: OptionValues) => boolean;

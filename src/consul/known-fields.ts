@@ -15,7 +15,7 @@ export const serviceFields = names(
   'Service Datacenter PeerName ContentHash CreateIndex ModifyIndex LocallyRegisteredAsSidecar',
 );
 
-/** A check inside a service has these fields. Its id is `CheckID`: Consul rejects `ID` there. */
+/** A check inside a service has these fields. Its id is `CheckID`: Consul refuses `ID` there. */
 export const embeddedCheckFields = names(
   'CheckID Name Notes Status Interval Timeout TTL DeregisterCriticalServiceAfter OutputMaxSize',
   'SuccessBeforePassing FailuresBeforeWarning FailuresBeforeCritical',

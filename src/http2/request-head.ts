@@ -31,7 +31,7 @@ export function requestHead(fields: readonly FieldLine[]): RequestHead | null {
     else if (name === ':authority' && authority === undefined) authority = value;
     else return null;
   }
-  // This also rejects CONNECT, which has neither scheme nor path and is meant for proxies.
+  // This also refuses CONNECT, which has neither scheme nor path and is meant for proxies.
   if (!method || !scheme || !path) return null;
   const rest = fields.slice(regular);
   let contentLength: number | undefined;

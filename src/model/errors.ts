@@ -62,7 +62,7 @@ export type ErrorProblem = (typeof problems)[number];
 export interface ErrorFacts {
   /** The path of the invalid field, such as `interfaces.REST`. */
   readonly field?: string | undefined;
-  /** The rejected value, shortened for the log and the response. */
+  /** The refused value, shortened for the log and the response. */
   readonly value?: unknown;
   readonly details?: Readonly<Record<string, unknown>> | undefined;
   readonly retryAfterSeconds?: number | undefined;

@@ -134,7 +134,7 @@ export type MetadataValue = string | number | boolean | null;
 export interface InstanceFilter {
   /**
    * `serving` selects the instances to call: those that are `up` or presumed up, and do not drain. It is a value and not
-   * a separate filter, because older members reject an unknown value, but would ignore an unknown field of gRPC.
+   * a separate filter, because older members refuse an unknown value, but would ignore an unknown field of gRPC.
    */
   readonly status?: QueryableStatus | 'serving' | undefined;
   readonly tags?: readonly string[] | undefined;
@@ -192,7 +192,7 @@ export interface CatalogConditions {
    * environment.
    */
   readonly environment?: string | undefined;
-  /** The service must have an instance with exactly this version. Ranges are rejected. */
+  /** The service must have an instance with exactly this version. Ranges are refused. */
   readonly version?: string | undefined;
   /** The service must have an instance with this owner, and an instance in this region. The two may differ. */
   readonly metadata?: { readonly owner?: string; readonly region?: string } | undefined;

@@ -41,7 +41,7 @@ async function readPages(readPage: ReadPage): Promise<ToolListing> {
   for (let params: { readonly cursor?: string } = {}; ; ) {
     const reply = await readPage(params);
     const { tools, nextCursor } = reply.result ?? {};
-    // An empty cursor is valid. But some servers mark their last page with it, and then reject it.
+    // An empty cursor is valid. But some servers mark their last page with it, and then refuse it.
     if (params.cursor === '' && reply.errorCode !== undefined) return { toolList: listOf(byName) };
     if (!Array.isArray(tools)) return failed(reply.result ? 'The result has no list of tools' : reasonOf(reply));
     for (const { name, description } of tools.slice(0, maxTools + 1).map(Object)) {

@@ -3,7 +3,7 @@ import type { LogPositions } from './log-positions.ts';
 
 /*
  * These functions validate a write against the stored state before any of it reaches the disk. A member with a bug then
- * stops, instead of storing data that its next start would reject.
+ * stops, instead of storing data that its next start would refuse.
  */
 
 function refuse(reason: string): never {

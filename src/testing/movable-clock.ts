@@ -18,7 +18,7 @@ interface Timer {
 
 /**
  * A system clock that a test can also move forward. It stands still while the process is paused, as at a breakpoint.
- * Otherwise the member would reject writes after the pause, and would not count the paused time against leases,
+ * Otherwise the member would refuse writes after the pause, and would not count the paused time against leases,
  * although `advance` does.
  */
 export class MovableClock implements Clock {

@@ -66,7 +66,7 @@ export class Access {
     return this.#credentials.identify(caller);
   }
 
-  /** Whether a request without a token is rejected, wherever it comes from. */
+  /** Whether a request without a token is refused, wherever it comes from. */
   requiresToken(right: Right): boolean {
     if (right === 'none') return false;
     if (right === 'read') return this.#anonymousRight === 'none';
@@ -112,7 +112,7 @@ export class Access {
    */
   refusalToChange(identity: Identity, target: unknown, subject: Subject = 'service'): RegistryError | null {
     const name = nameIn(target);
-    // A target without a name needs no refusal here, because the validation rejects it.
+    // A target without a name needs no check here, because the validation refuses it.
     if (name === undefined) return null;
     if (name === membersService && subject === 'service') {
       return new RegistryError(

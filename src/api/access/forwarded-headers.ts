@@ -7,8 +7,8 @@ import { type Caller, tokenOf } from './credentials.ts';
 import { creatorOf, type Identity } from './identity.ts';
 
 /**
- * The longest header value that a gateway forwards. Members reject more than 16 KiB of headers, and the gateway would
- * mistake that rejection for a failure of the member.
+ * The longest header value that a gateway forwards. Members refuse more than 16 KiB of headers, and the gateway would
+ * mistake that refusal for a failure of the member.
  */
 const maxForwardedCharacters = 4 * 1024;
 

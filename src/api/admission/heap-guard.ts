@@ -10,7 +10,7 @@ const bytesEach = 8 * 1024;
 const heartbeatsFactor = 8;
 
 /**
- * How long a client's requests are rejected after the guard has closed its connections. The client would otherwise fill
+ * How long a client's requests are refused after the guard has closed its connections. The client would otherwise fill
  * the heap again before its earlier requests have ended.
  */
 const refuseMs = 5_000;

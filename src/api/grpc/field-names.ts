@@ -44,7 +44,7 @@ export function inTermsOfMessages(error: RegistryError): RegistryError {
 }
 
 /**
- * Shortens the field name in an error, which can contain a long key from the caller. Clients reject a status above 8
+ * Shortens the field name in an error, which can contain a long key from the caller. Clients refuse a status above 8
  * KiB, or lose their connection.
  */
 export function withShortField(error: RegistryError): RegistryError {

@@ -12,7 +12,7 @@ type DescribedRoot = protobuf.Root & { toDescriptor(edition: string): IFileDescr
 
 /**
  * Makes the encoded file descriptors of schemas for server reflection. protobufjs does not write the imports of a file, and
- * gives map entries and optional fields another form than protoc. Clients that check descriptors, such as those in Go, reject that.
+ * gives map entries and optional fields another form than protoc. Clients that check descriptors, such as those in Go, refuse that.
  */
 export function describeFiles(schemas: readonly protobuf.Root[]): readonly Buffer[] {
   const files = schemas.flatMap((schema) => (schema as DescribedRoot).toDescriptor('proto3').file ?? []);

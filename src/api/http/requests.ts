@@ -27,7 +27,7 @@ export function refuseOtherParameters(request: RestRequest, known: readonly stri
 }
 
 /**
- * Rejects conditional headers, which writes do not support and must not ignore (RFC 9110, 13.1).
+ * Refuses conditional headers, which writes do not support and must not ignore (RFC 9110, 13.1).
  * @throws RegistryError `validation_error`
  */
 export function refuseConditions({ headers }: RestRequest): void {

@@ -42,7 +42,7 @@ export async function respondToBatch(
   try {
     for (const message of batch) {
       request.call.check();
-      // The SDK would serve a nested array as another batch. It rejects `null` as an invalid request.
+      // The SDK would serve a nested array as another batch. It refuses `null` as an invalid request.
       const response = await pass(Array.isArray(message) ? null : message, request, handler);
       const text = await response.text();
       if (response.headers.get('content-type') === 'text/event-stream') events.feed(text);
@@ -71,7 +71,7 @@ function readerOf(call: Call): McpReader {
       return call.signal;
     },
     run(operation, input, freshness) {
-      // Tools try reports that they can do without, which must not count as rejected requests.
+      // Tools try reports that they can do without, which must not count as refused requests.
       if (call.identity.readLimit && !operation.forLimitedReaders) throw reportRefusal(call.identity);
       return call.run(operation, input, freshness);
     },

@@ -265,7 +265,7 @@ export class ConsulAgent {
           compat,
           this.#optionsFor(body.name),
         );
-        // The instance with the old name is removed last, so that it stays if the new registration is rejected.
+        // The instance with the old name is removed last, so that it stays if the new registration is refused.
         if (isRenamed) await this.remove(before);
         return;
       } catch (error) {
@@ -303,7 +303,7 @@ export class ConsulAgent {
       const message = `The service ${quoted(owner)} has a check with the ID ${quoted(id)}. Choose another CheckID.`;
       throw new RegistryError('validation_error', message);
     };
-    // A registration with more checks is rejected anyway, so they need no lookup.
+    // A registration with more checks is refused anyway, so they need no lookup.
     await Promise.all(added.slice(0, maxChecks).map(refuse));
   }
 

@@ -88,7 +88,7 @@ async function readHealth(
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error;
     if (error.code === 'unauthorized' && operation === operations.health) throw error;
-    // A readiness probe has no token, and a gateway has none of its own. The rejection still shows that a member
+    // A readiness probe has no token, and a gateway has none of its own. The refusal still shows that a member
     // responds.
     if (error.code === 'unauthorized') return { status: 'healthy' };
     return { status: 'unhealthy', reason: error.message };

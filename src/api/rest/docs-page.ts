@@ -25,7 +25,7 @@ const exampleUrl = 'http://[member]';
 /** Describes whether the server requires TLS and tokens, so that the curl examples on the page work with it. */
 export interface Protection {
   readonly hasTls: boolean;
-  /** Whether the operation with this id rejects requests without a token. A gateway does not know, and returns false. */
+  /** Whether the operation with this id refuses requests without a token. A gateway does not know, and returns false. */
   needsToken(operationId: string): boolean;
 }
 

@@ -31,7 +31,7 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
     endpoint,
     bodyBytes,
     handle(request, reply) {
-      // Unknown parameters are rejected. A misspelled `lease_id` would otherwise let the write skip the check of its
+      // Unknown parameters are refused. A misspelled `lease_id` would otherwise let the write skip the check of its
       // lease.
       refuseOtherParameters(request, endpoint.query ?? []);
       refuseConditions(request);

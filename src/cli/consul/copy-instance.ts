@@ -123,7 +123,7 @@ function whyUnprobed({ Type }: ShownCheck): string {
     : `Manifest has no checks of the type ${Type}.`;
 }
 
-/** The registry has rejected one instance. The import continues with the others. */
+/** The registry has refused one instance. The import continues with the others. */
 class CopyRefusedError extends Error {}
 
 function succeeded({ status, text }: ConsulResponse): void {

@@ -19,7 +19,7 @@ const secondsOf = (durationMs: number): number => Math.min(maxRunSeconds, Math.c
 /** Whether a write was refused because another run owns the drain. */
 export const isOfOtherRun = (error: unknown): boolean => shortfallIn(error)?.running !== undefined;
 
-/** Members of earlier releases reject the field `run`. Any other invalid field fails again without it. */
+/** Members of earlier releases refuse the field `run`. Any other invalid field fails again without it. */
 const isUnknownField = (error: unknown): boolean => hasCode(error, 'validation_error');
 
 export class Run {

@@ -7,7 +7,7 @@ export function collect(value: string, earlier: readonly string[] = []): readonl
   return [...earlier, value];
 }
 
-/** Rejects a second value of an option. Otherwise, the first one would be ignored without a message. */
+/** Refuses a second value of an option. Otherwise, the first one would be ignored without a message. */
 export function once(value: string, earlier?: string): string {
   if (earlier === undefined) return value;
   throw new InvalidArgumentError('It cannot be repeated.');
@@ -64,7 +64,7 @@ export function parseInstanceWords(first: string, second: string | undefined): [
 }
 
 /**
- * Rejects a comma-separated list in an option that must be repeated instead. Users try commas because `--url` accepts
+ * Refuses a comma-separated list in an option that must be repeated instead. Users try commas because `--url` accepts
  * them.
  */
 export function withoutCommas(values: readonly string[] | undefined, flag: string): readonly string[] | undefined {

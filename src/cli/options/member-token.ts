@@ -3,7 +3,7 @@ import type { RegistryError } from '../../model/errors.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 
 /**
- * Whether a member has rejected a request for lack of a token. `details.node` distinguishes the 401 of a member from
+ * Whether a member has refused a request for lack of a token. `details.node` distinguishes the 401 of a member from
  * the 401 of a proxy or another program.
  */
 export function asksForToken({ code, details }: RegistryError): boolean {

@@ -5,7 +5,7 @@ import { parseRegistration, parseRegistrationBody } from '../../model/validation
 const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: maxTtlSeconds };
 
 /**
- * Validates a registration locally, and rejects only what every cluster would reject, whatever its configuration.
+ * Validates a registration locally, and refuses only what every cluster would refuse, whatever its configuration.
  * @returns the registration with its defaults, but without `ttl`, whose defaults depend on the cluster
  * @throws RegistryError that names the invalid field
  */

@@ -40,7 +40,7 @@ const optionMeant = [
 ] as const;
 
 /**
- * Rejects options with a likely wrong name, which JavaScript would silently ignore.
+ * Refuses options with a likely wrong name, which JavaScript would silently ignore.
  * @throws RegistryError `invalid_parameter`
  */
 export function checkOptionNames(options: object): void {
@@ -69,14 +69,14 @@ export function atLeast(least: number, field: string, value: number): number {
   throw invalidParameter(field, `${field} must be a number, ${least} or more.`, value);
 }
 
-/** Rejects a value that is no string. A URL would turn `undefined` into the name of a service. @throws RegistryError */
+/** Refuses a value that is no string. A URL would turn `undefined` into the name of a service. @throws RegistryError */
 export function checkText(field: string, value: unknown): void {
   if (typeof value === 'string') return;
   throw invalidField(field, `${field} must be a string.`, value);
 }
 
 /**
- * Rejects an invalid lease id. Protobuf would omit `null` and 0, and the write would then apply to the instance of any
+ * Refuses an invalid lease id. Protobuf would omit `null` and 0, and the write would then apply to the instance of any
  * process.
  * @throws RegistryError `validation_error`
  */
@@ -96,7 +96,7 @@ export function checkInstance(target: unknown): void {
 }
 
 /**
- * Rejects an invalid reason before it is sent. Protobuf would convert a wrong value, and an older member ignores it.
+ * Refuses an invalid reason before it is sent. Protobuf would convert a wrong value, and an older member ignores it.
  * @throws RegistryError `validation_error`
  */
 export function checkReason(input: unknown): void {
@@ -108,8 +108,8 @@ export function checkReason(input: unknown): void {
 }
 
 /**
- * Rejects an invalid guard of a drain before it is sent. Protobuf would convert a wrong value, and the client repeats a
- * drain without `force` if a member rejects that field.
+ * Refuses an invalid guard of a drain before it is sent. Protobuf would convert a wrong value, and the client repeats a
+ * drain without `force` if a member refuses that field.
  * @throws RegistryError `validation_error`
  */
 export function checkGuard(input: unknown): void {
@@ -122,7 +122,7 @@ export function checkGuard(input: unknown): void {
   throw invalidField('min_up', message, min_up);
 }
 
-/** Rejects what protobuf would omit or convert. @throws RegistryError that names the field */
+/** Refuses what protobuf would omit or convert. @throws RegistryError that names the field */
 export function checkWhyQuery({ service, at, environment, ...others }: WhyQuery): void {
   checkText('name', service);
   checkFilters({ environment });

@@ -239,7 +239,7 @@ export class Attempts {
       const isMembersFault = (isForeign(last) && !isResult) || last.code === 'unauthorized';
       if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
         this.members.worked(known);
-        // These rejections say nothing about an earlier attempt.
+        // These refusals say nothing about an earlier attempt.
         if (mayHaveHappened && (isMembersFault || last.code === 'rate_limit_exceeded')) break;
         throw last;
       }

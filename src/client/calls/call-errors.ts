@@ -6,7 +6,7 @@ export function isWorthAnother({ code }: RegistryError): boolean {
   return code === 'service_unavailable' || code === 'outcome_unknown';
 }
 
-/** Whether a server other than a member rejected the request, such as a proxy. Another address may lead to a member. */
+/** Whether a server other than a member refused the request, such as a proxy. Another address may lead to a member. */
 export function isForeign({ code, details, retryable, field }: RegistryError): boolean {
   // A member names this field if the cluster has no copy of the region, and all other members would say the same.
   if (code === 'not_found' && field === 'datacenter') return false;
@@ -23,7 +23,7 @@ export function isFull({ code }: RegistryError): boolean {
   return code === 'rate_limit_exceeded';
 }
 
-/** Whether the registry rejects the query of a watch. Every other reason for the end of a stream can be temporary. */
+/** Whether the registry refuses the query of a watch. Every other reason for the end of a stream can be temporary. */
 export function isWrongQuery({ code }: RegistryError): boolean {
   return code === 'validation_error' || code === 'invalid_parameter' || code === 'payload_too_large';
 }

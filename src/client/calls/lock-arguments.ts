@@ -1,6 +1,6 @@
 /**
  * Protobuf converts a value of a wrong type and skips an unknown field, so a request could reach another lock than the
- * caller meant. These functions reject such input before it is sent. The registry validates the rest.
+ * caller meant. These functions refuse such input before it is sent. The registry validates the rest.
  */
 
 import { withLongNames } from '../../model/environment-names.ts';

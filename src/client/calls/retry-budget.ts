@@ -19,7 +19,7 @@ export class RetryBudget {
     return this.#retries < 1;
   }
 
-  /** @returns whether the client may retry a request that an overloaded member rejected */
+  /** @returns whether the client may retry a request that an overloaded member refused */
   take(): boolean {
     if (this.isEmpty) return false;
     this.#retries--;

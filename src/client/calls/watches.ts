@@ -116,7 +116,7 @@ export class Watches {
         if (stop.aborted) return;
         last = asRegistryError(thrown);
         if (isForeign(last)) foreign.add(known);
-        // If a proxy has rejected the watch, another address may still lead to a member.
+        // If a proxy has refused the watch, another address may still lead to a member.
         const hasOther = isForeign(last) && foreign.size < this.#members.count;
         const mayBegin = isWorthAnother(last) || isFull(last) || hasOther;
         if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;

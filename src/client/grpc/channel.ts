@@ -256,7 +256,7 @@ function clientOf(address: string, ca: string | undefined, sockets: AbortableSoc
   const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
   const context = createSecureContext({ ...trusting(Buffer.from(ca)), ciphers });
   if (isIP(host) === 0) return new Client(target, credentials.createFromSecureContext(context), options);
-  // The library would send the IP address as the name of the server, which Node.js rejects from version 25 on.
+  // The library would send the IP address as the name of the server, which Node.js refuses from version 25 on.
   const secure = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
   });

@@ -11,7 +11,7 @@ import { Tenure } from './tenure.ts';
  */
 export class HeldLock implements AsyncDisposable {
   readonly name: string;
-  /** Each grant gets a greater token. Send it with your writes, so that their receiver can reject a former holder. */
+  /** Each grant gets a greater token. Send it with your writes, so that their receiver can refuse a former holder. */
   readonly fencingToken: number;
   /** This function is called when a renewal has been acknowledged. @internal */
   onRenewed: () => void = () => {};

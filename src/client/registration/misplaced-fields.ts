@@ -8,7 +8,7 @@ const misplacedFields = [...clientFields, 'instance_id'].filter(
 );
 
 /**
- * Rejects parts of a registration that are passed as options, as they are in Python.
+ * Refuses parts of a registration that are passed as options, as they are in Python.
  * @throws RegistryError `invalid_parameter`
  */
 export function checkRegistrationOptions(options: object = {}): void {

@@ -65,7 +65,7 @@ export async function deregisterOwn(
     const { lease_id } = await calls.register({ ...body, lease_id: leaseId }, { ...inTime(), idempotencyKey });
     return await calls.deregister({ ...target, lease_id }, inTime());
   } catch (error) {
-    // After a final rejection, the registration has left nothing behind, and a late copy is rejected as well.
+    // After a final refusal, the registration has left nothing behind, and a late copy is refused as well.
     if (error instanceof RegistryError && !error.retryable && error.code !== 'client_closed') return first;
     throw error;
   }

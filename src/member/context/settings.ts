@@ -85,12 +85,12 @@ export interface MemberSettings {
   readonly leaderWaitMs: number;
   /** A member that starts without a leader serves stale reads from data up to this age; never if it is 0 or absent. */
   readonly maxDiskAgeMs?: number | undefined;
-  /** This many writes may wait for their log entries. Further writes are rejected at once. */
+  /** This many writes may wait for their log entries. Further writes are refused at once. */
   readonly maxPendingWrites: number;
 
   /** Heap that this process may use. Buffers and the default of `maxStateBytes` are shares of it. */
   readonly heapLimitBytes: number;
-  /** The quota of instances in the whole cluster. Above a quota, the leader rejects new registrations. */
+  /** The quota of instances in the whole cluster. Above a quota, the leader refuses new registrations. */
   readonly maxInstances: number;
   /**
    * The quota for the estimated memory of all registrations. `null` means a share of the smallest heap among the

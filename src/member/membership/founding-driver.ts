@@ -174,7 +174,7 @@ export class FoundingDriver {
   }
 
   /**
-   * Whether to accept a message other than an introduction. A rejected sender gets an introduction, which tells it why.
+   * Whether to accept a message other than an introduction. A refused sender gets an introduction, which tells it why.
    */
   admits(from: NodeId, incarnation: string): boolean {
     if (this.#founding.admits(from, incarnation)) return true;
@@ -227,7 +227,7 @@ export class FoundingDriver {
     if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
       this.#askToAdd(from, incarnation, introduction);
     if (!wasFounded) this.#advance();
-    // A founded peer that is behind may not know members that joined meanwhile, and would reject those members.
+    // A founded peer that is behind may not know members that joined meanwhile, and would refuse those members.
     else if (!introduction.founded || introduction.appliedIndex < this.#founding.appliedIndex) {
       this.#introduceTo(from);
     }

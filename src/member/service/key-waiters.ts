@@ -132,7 +132,7 @@ export class KeyWaiters {
     for (const waiter of this.#all) if (includesStaleReaders || !waiter.acceptsStale) waiter.end(error);
   }
 
-  /** Ends every read with `error`, and rejects new reads with it. */
+  /** Ends every read with `error`, and refuses new reads with it. */
   close(error: RegistryError): void {
     this.#closed = error;
     for (const waiter of this.#all) waiter.end(error);

@@ -14,7 +14,7 @@ const grpcSchemes: ReadonlySet<string> = new Set([
 const httpSchemes: ReadonlySet<string> = new Set(['http:', 'https:']);
 
 /**
- * The longest host name (RFC 1035, section 2.3.4) plus a port. A longer host is rejected before it is parsed, because
+ * The longest host name (RFC 1035, section 2.3.4) plus a port. A longer host is refused before it is parsed, because
  * the URL parser needs half a second for a host of 60 KB in Chinese.
  */
 const maxHostCharacters = 253 + ':65535'.length;

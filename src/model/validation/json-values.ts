@@ -5,7 +5,7 @@ const maxDepth = 32;
 
 type Path = (string | number)[];
 
-/** Rejects values that the schemas accept, but that would not come back unchanged after being stored as JSON. */
+/** Refuses values that the schemas accept, but that would not come back unchanged after being stored as JSON. */
 export function checkJson(input: unknown): void {
   checkNested(input, []);
 }
@@ -78,7 +78,7 @@ export function sortedJson(value: unknown): string {
   return `{${members.sort().join()}}`;
 }
 
-/** Shortens a rejected value to about 100 characters, so that an error can show it. */
+/** Shortens a refused value to about 100 characters, so that an error can show it. */
 export function shortened(value: unknown): unknown {
   if (typeof value === 'string') return value.length > 100 ? beginningOf(value) : value;
   if (typeof value !== 'object' || value === null) return value;
@@ -86,7 +86,7 @@ export function shortened(value: unknown): unknown {
   return json.length > 100 ? beginningOf(json) : value;
 }
 
-/** Cuts the text without splitting a surrogate pair, because strict JSON parsers reject half of a pair. */
+/** Cuts the text without splitting a surrogate pair, because strict JSON parsers refuse half of a pair. */
 function beginningOf(text: string): string {
   return `${text.slice(0, 100).replace(/\p{Surrogate}$/u, '')}…`;
 }

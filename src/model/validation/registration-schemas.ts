@@ -67,7 +67,7 @@ const semanticVersion = String.raw`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z
 const version = z
   .string({ error: 'must be a string such as "1.0.0"' })
   .max(256, 'must have at most 256 characters')
-  // `semver` accepts surrounding spaces and a leading "v". They are rejected here, because versions are compared and
+  // `semver` accepts surrounding spaces and a leading "v". They are refused here, because versions are compared and
   // shown as text.
   .refine((text) => /^\d\S*$/.test(text) && semver.parse(text) !== null, {
     error: 'must be a semantic version such as "1.0.0" or "2.1.0-rc.1" (semver.org)',

@@ -9,7 +9,7 @@ const maxCharacters = 256;
 /** The fields and query parameters that name a service. */
 const nameFields = /^(name|service|dependency|(services|metadata\.dependencies)\.\d+)$/;
 
-/** Returns the end of the error message for a rejected value, with a space before it. It is empty without a suggestion. */
+/** Returns the end of the error message for a refused value, with a space before it. It is empty without a suggestion. */
 export function questionFor(field: string, value: unknown, isQuery: boolean): string {
   if (nameFields.test(field)) return nameQuestion(value);
   // The other fields, such as `version`, follow other rules in a query.
@@ -18,7 +18,7 @@ export function questionFor(field: string, value: unknown, isQuery: boolean): st
 }
 
 /**
- * Returns the valid value that the user probably meant instead of a rejected one, if there is an obvious one.
+ * Returns the valid value that the user probably meant instead of a refused one, if there is an obvious one.
  * @param field the path of the field, such as `metadata.tags.0`
  */
 function suggestionFor(field: string, value: unknown): string | undefined {

@@ -162,7 +162,7 @@ export function rightsAfter(token: StoredToken, { add_write = [], ...replaced }:
 }
 
 /**
- * Validates a request against a schema. The error omits the rejected value, which could be a secret that was pasted by
+ * Validates a request against a schema. The error omits the refused value, which could be a secret that was pasted by
  * mistake.
  * @throws RegistryError `validation_error`
  */

@@ -76,7 +76,7 @@ const maxExampleCharacters = 250;
  * Keeps a source equal to a wanted state, or waits as a standby while another process holds it (docs/sources.md).
  *
  * It has one request in progress at a time, so changes that come quickly are joined, and cannot overtake each other.
- * Whenever it is in doubt about the registry's state, it opens the source again. The new lease makes the registry reject
+ * Whenever it is in doubt about the registry's state, it opens the source again. The new lease makes the registry refuse
  * all earlier requests, and the holder then compares the listed instances with the wanted ones.
  */
 export class SourceHolder {

@@ -148,7 +148,7 @@ export class KubernetesApi implements Disposable {
     }
   }
 
-  /** If the server rejects the credentials of a plugin, the request is sent once more with new credentials. */
+  /** If the server refuses the credentials of a plugin, the request is sent once more with new credentials. */
   async #open(call: Call, mayRenew = true): Promise<IncomingMessage> {
     const credentials = this.#plugin
       ? await unlessAborted(this.#plugin.credentials(), call.signal)

@@ -48,7 +48,7 @@ const refusals: ReadonlySet<grpc.status> = new Set([
   grpc.status.UNIMPLEMENTED,
 ]);
 
-/** Whether a stream's status means that the peer rejected the messages, as opposed to a lost connection. */
+/** Whether a stream's status means that the peer refused the messages, as opposed to a lost connection. */
 export function isRefusal(code: grpc.status): boolean {
   return refusals.has(code);
 }

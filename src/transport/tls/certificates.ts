@@ -79,7 +79,7 @@ const always = der.sequence(der.utcTime('700101000000Z'), der.generalizedTime('9
 const dayMs = 86_400_000;
 
 /**
- * Returns a short validity period, because browsers reject server certificates that are valid for years. The period
+ * Returns a short validity period, because browsers refuse server certificates that are valid for years. The period
  * begins a week ago, for clients whose clock is behind.
  */
 function aroundToday(): Buffer {

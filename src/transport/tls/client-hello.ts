@@ -60,7 +60,7 @@ function readBytes(socket: Socket, count: number): Promise<Buffer | null> {
 function problemOf(header: Buffer): string | null {
   if (header[0] !== handshakeRecord) return notTls;
   const recordBytes = header.readUInt16BE(3);
-  // A record that is too short for the message header is rejected: OpenSSL would read the length from the next record.
+  // A record that is too short for the message header is refused: OpenSSL would read the length from the next record.
   const isDivided = recordBytes < messageHeaderBytes;
   return isDivided || Math.max(recordBytes, header.readUIntBE(6, 3)) > maxBytes
     ? 'its TLS handshake begins with a message that no member sends'

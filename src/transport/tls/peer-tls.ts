@@ -57,7 +57,7 @@ export const notTls =
   'it does not use TLS: start it with the cluster secret, and check that peers has peer ports, not client ports';
 
 /**
- * The message for a rejected server name. It lists several causes, because the proof in the name covers the secret, the
+ * The message for a refused server name. It lists several causes, because the proof in the name covers the secret, the
  * cluster id and the receiver's name.
  */
 export const otherSecret =

@@ -7,7 +7,7 @@ const domain = '.peer.manifest';
 const charactersBeforeDomain = 65;
 
 /**
- * How many used names are remembered to reject replays. Members open connections rarely, so this covers a long time.
+ * How many used names are remembered to refuse replays. Members open connections rarely, so this covers a long time.
  */
 const maxUsedNames = 10_000;
 

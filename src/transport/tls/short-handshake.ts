@@ -39,7 +39,7 @@ export class ShortHandshake extends Duplex {
 
   /**
    * Passes on handshake data in small slices, and stops if the TLS socket is destroyed. Node destroys that socket when
-   * it rejects a certificate, and further data from the same chunk would then crash the process with an uncatchable
+   * it refuses a certificate, and further data from the same chunk would then crash the process with an uncatchable
    * error.
    */
   #pushToReader(bytes: Buffer): boolean {

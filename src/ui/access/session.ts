@@ -64,7 +64,7 @@ export function changeSession(next: Session | null, nextGate: Gate | null = null
 }
 
 /**
- * Signs out and shows the sign-in form or the TLS notice. If the registry rejected a token, it may still allow
+ * Signs out and shows the sign-in form or the TLS notice. If the registry refused a token, it may still allow
  * anonymous reads, so the form then offers to continue without a token.
  */
 export function refuse(refusal: AccessRefusal): void {

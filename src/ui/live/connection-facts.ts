@@ -14,7 +14,7 @@ export function respondingUrl(
   { members, leader }: ClusterStatus,
   working: RegistryCalls['workingMembers'],
 ): string | null {
-  // A member that is cut off from the leader can be reachable and still reject commands, so it does not count.
+  // A member that is cut off from the leader can be reachable and still refuse commands, so it does not count.
   const serving = members.filter(
     ({ reachable, role }) => reachable && (leader === null || role === 'leader' || role === 'follower'),
   );

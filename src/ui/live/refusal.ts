@@ -2,7 +2,7 @@ import { isForeign } from '../../client/calls/call-errors.ts';
 import { isExpiredToken } from '../../client/older-errors.ts';
 import { RegistryError } from '../../model/errors.ts';
 
-/** Describes why a member rejects all reads of this page: it requires a token, or TLS. */
+/** Describes why a member refuses all reads of this page: it requires a token, or TLS. */
 export interface AccessRefusal {
   readonly needs: 'token' | 'tls';
   /** The message that says what is wrong with the token, or `null` if no token was sent. */

@@ -27,7 +27,7 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
   const lost = yield* verdicts.findingLostDependents();
   const reported = yield* verdicts.findingCalls();
   const services: ServiceState[] = [];
-  // A name can come twice, and Prometheus rejects a repeated series.
+  // A name can come twice, and Prometheus refuses a repeated series.
   const seen = new Set<string>();
   for (const service of namesIn(catalog, records.rosters.unsettledServices(), [...lost.keys(), ...reported.keys()])) {
     if (slice.isOver()) yield;

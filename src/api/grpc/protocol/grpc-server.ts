@@ -42,7 +42,7 @@ const methodNotAllowed: readonly FieldLine[] = [
  */
 const grpcContentType = /^application\/grpc(?:$|[+;])/;
 
-/** This listener ignores all further events of a request that was already rejected. */
+/** This listener ignores all further events of a request that was already refused. */
 const refused: StreamListener = { onData() {}, onEnd() {}, onDrain() {}, onClose() {} };
 
 /** Serves gRPC (doc/PROTOCOL-HTTP2.md of grpc/grpc). */

@@ -34,7 +34,7 @@ export class MessageReader {
   #isCopy = false;
 
   /**
-   * @param checkLength is called as soon as a message's length is known, and throws a gRPC status to reject the message
+   * @param checkLength is called as soon as a message's length is known, and throws a gRPC status to refuse the message
    * @param encoding the value of the header `grpc-encoding`
    */
   constructor(checkLength: (length: number) => void, encoding = 'identity') {
@@ -69,7 +69,7 @@ export class MessageReader {
 
   /**
    * Returns the next message, or `null` if it is incomplete. The result may be a view of a larger buffer.
-   * @throws a gRPC status if the message is rejected
+   * @throws a gRPC status if the message is refused
    */
   next(): Buffer | null {
     if (this.waitingBytes < prefixBytes) return null;

@@ -76,7 +76,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   }
   const invited = new InvitedMember(flags);
   const { config } = invited;
-  // The variable is removed, because `join` stores the token in a file, and a member rejects a token that is given both
+  // The variable is removed, because `join` stores the token in a file, and a member refuses a token that is given both
   // ways.
   delete process.env[variableOf('auth-token')];
   const notes = await invited.accept(address, invitation);

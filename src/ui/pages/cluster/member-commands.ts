@@ -20,7 +20,7 @@ export function memberCommands(
   const serving = members.filter(
     ({ reachable, role, rest_address }) => reachable && role !== 'waiting' && rest_address,
   );
-  // A member that waits to join serves this page but rejects all commands. `url` could be that member under another
+  // A member that waits to join serves this page but refuses all commands. `url` could be that member under another
   // host name, so use the address of a serving member while any member waits.
   const first = (members.some(({ role }) => role === 'waiting') && serving[0]?.rest_address) || url;
   // A member cannot confirm its own removal, so that command needs the addresses of the others.

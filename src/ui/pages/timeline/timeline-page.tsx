@@ -178,7 +178,7 @@ interface ChangesProps {
 }
 
 /**
- * Renders the frame of the timeline. The filters stay in place while a list loads or is rejected, because the user may
+ * Renders the frame of the timeline. The filters stay in place while a list loads or is refused, because the user may
  * be typing in them.
  */
 function Changes({ headline, view, error, at, query, revision, children }: ChangesProps) {

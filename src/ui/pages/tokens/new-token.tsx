@@ -65,7 +65,7 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
     const body = {
       name: text('name'),
       write: list('write'),
-      // Text without a name, such as a comma, is sent as an empty list. The member rejects it, and creates no unlimited token.
+      // Text without a name, such as a comma, is sent as an empty list. The member refuses it, and creates no unlimited token.
       environments: text('environments') === '' ? undefined : list('environments'),
       backup: fields.has('backup') || undefined,
       read_keys: keys === 'read' ? [''] : prefixes('read_keys'),

@@ -9,7 +9,7 @@ export function hasProblem(status: ClusterStatus): boolean {
 }
 
 /**
- * Tests whether a headline should point to a problem of the cluster, which can reject registrations while all instances
+ * Tests whether a headline should point to a problem of the cluster, which can refuse registrations while all instances
  * are up. It is false without a leader, because the headline then already says that its data is old.
  */
 export function hasAdvice(status: ClusterStatus | null): boolean {

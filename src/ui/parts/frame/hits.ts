@@ -9,7 +9,7 @@ import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';
 /** The page asks for the most search results that the API returns. */
 export const maxHits = 100;
 
-/** The API rejects longer search texts, so the page shortens them. */
+/** The API refuses longer search texts, so the page shortens them. */
 const maxLength = 512;
 
 /** The history has no filter for addresses, so the page itself searches this many of the latest removals. */
