@@ -207,7 +207,7 @@ describeInBrowser('an incident on all pages', () => {
     expect(await page.locator('.history-chart .spoken').textContent()).toContain('At most 0 changes');
   });
 
-  it('finds the problems of a team also if 100 others are worse', async () => {
+  it('finds the problems of a team even if 100 others are worse', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     const metadata = { owner: 'shop' };
     await using registry = await startWith([

@@ -183,7 +183,7 @@ describeInBrowser('the timeline', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('shows both values also if the new one is the default, which records omit', async () => {
+  it('shows both values even if the new one is the default, which records omit', async () => {
     for (const weight of [10, 100]) await client.setMaintenance({ name: 'shop', id: 'shop-1', weight });
     const [update] = (await history('?service=shop')).changes;
     await using page = await openUi(registry.url, { path: `/timeline/${update?.revision}` });

@@ -431,7 +431,7 @@ test('lists an instance that failed before its first heartbeat, although others 
   expect(overview().problems).toEqual([]);
 });
 
-test('has the number of expired instances also if another one is unhealthy', () => {
+test('has the number of expired instances even if another one is unhealthy', () => {
   const [unhealthy = 0, ...leases] = ['a', 'b', 'c', 'd'].map((id) => machine.register('web', id).lease_id);
   machine.pass(60_000);
   machine.heartbeat(unhealthy);

@@ -55,7 +55,7 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     return (await respond(options, rest)).body as Body;
   }
 
-  /** A read of the registry's state. @throws RegistryError also if it is another program's response */
+  /** A read of the registry's state. @throws RegistryError, even for another program's response */
   async function get<Value>(
     options: ReadOptions = {},
     { query = new URLSearchParams(), ...rest }: Omit<OutgoingRequest, 'method'>,

@@ -70,7 +70,7 @@ export class Quotas {
   check(registration: Registration, reserved: Amount, holder?: Amount): Amount {
     const listed = this.#context.state.catalog.registrationOf(registration.name, registration.id);
     const added = listed ? growthOf(registration, listed) : sizeOfRegistration(registration);
-    // Only members register this service. Clients must be able to find the members also while the registry is full.
+    // Only members register this service. Clients must be able to find the members even while the registry is full.
     if (registration.name === membersService) return added;
     const { limit, used } = this;
     const forUpdates = { instances: 0, bytes: limit.bytes * shareForUpdates };

@@ -21,7 +21,7 @@ export function waitWithJitter(waitMs: number, random: Random): number {
   return waitMs + random.integer(Math.ceil(waitMs * jitterShare) + 1);
 }
 
-/** One blocking read of keys. It notes a change also while it is not waiting, so that it misses none. */
+/** One blocking read of keys. It notes a change even while it is not waiting, so that it misses none. */
 class KeyWaiter {
   readonly query: KeysQuery;
   readonly acceptsStale: boolean;

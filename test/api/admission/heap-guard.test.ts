@@ -48,7 +48,7 @@ test('one connection with many calls, or with an unread response, goes before ma
   expect([idle.isOpen(), calls.isOpen()]).toEqual([true, false]);
 });
 
-test('connections with heartbeats stay open also when it is urgent, unless they hold much', () => {
+test('connections with heartbeats stay open even when it is urgent, unless they hold much', () => {
   const { guard, open } = guarded();
   const all = [
     open('a', 20),

@@ -359,7 +359,7 @@ describe.each(protocols)('over %s', (protocol) => {
       expect([ids(view), view.revision, view.ageMs]).toEqual([['two'], 902, 0]);
     });
 
-    test('keeps its instances also if the state of the new cluster was interrupted', async () => {
+    test('keeps its instances even if the state of the new cluster was interrupted', async () => {
       const { registry, view } = await follow(stateOf(7, one));
       registry.greeting = () => [];
       registry.say(lost(900));

@@ -43,7 +43,7 @@ it('recommends to restart a silent member, whose process can still exist', () =>
   expect(nextStep(oneSilent)).toMatch(/^Restart node-2, or restore the connection\./);
 });
 
-it('names silent members also if there is other advice, except without a leader: then the advice names them', () => {
+it('names silent members even if there is other advice, except without a leader: then the advice names them', () => {
   const advised = { ...oneSilent, advice: 'almost no disk space is left on node-3' };
   expect(nextStep(advised)).toMatch(/^Restart node-2, or .* Almost no disk space is left on node-3\.$/);
   expect(nextStep({ ...advised, leader: null, advice: 'no leader: start node-2' })).toBe('No leader: start node-2.');

@@ -25,7 +25,7 @@ export const operationMutations: readonly Mutation[] = [
     search: ' || membership.joined.some(isUnknown);',
     replacement: ';',
     caughtBy: [
-      { test: 'test/member/membership/founding.test.ts', named: 'also if it has applied more entries than they have' },
+      { test: 'test/member/membership/founding.test.ts', named: 'even if it has applied more entries than they have' },
       { simulatorSeeds: 50, world: 'old-copy' },
     ],
   },

@@ -121,7 +121,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     title: 'A client forgets that an interrupted state is that of a new cluster',
     search: ', new_cluster: this.#new_cluster }',
     replacement: ' }',
-    ...caughtByViewTest('keeps its instances also if the state of the new cluster was interrupted'),
+    ...caughtByViewTest('keeps its instances even if the state of the new cluster was interrupted'),
   },
   {
     problem: null,

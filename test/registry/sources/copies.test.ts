@@ -137,7 +137,7 @@ describe('a local instance with the id of a copy', () => {
     });
   });
 
-  test('wins also if it belongs to a local source, while another region does not', () => {
+  test('wins even if it belongs to a local source, while another region does not', () => {
     change({ puts: [putOf('us', 'east-1'), putOf('us', 'west-1')] });
     open(remote('us-west'));
     expect(change({ puts: [putOf('us-west', '1')] }, 'us-west').result).toMatchObject({ refused: [{ owner: 'us' }] });
