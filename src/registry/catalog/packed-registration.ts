@@ -103,13 +103,15 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
     return this.#host;
   }
 
-  /** The result of `consulNameOf`. Only an unusual text is parsed for it. */
+  /**
+   * The result of `consulNameOf`. Only an unusual text is parsed for it. The guard of drains decides by this value in the
+   * state machine, so a different result for any text needs a feature level.
+   */
   get consulName(): string | undefined {
     const { name, middle, end } = this;
     if (!canHaveSpellings(name) || !(this.consulKeys || this.source)) return undefined;
-    const [, before, plain] = plainConsulName.exec(middle) ?? [];
-    // The metadata follows the real field, and can have any keys.
-    if (plain === undefined || before?.includes('"metadata":'))
+    const plain = plainConsulNameIn(middle);
+    if (plain === undefined)
       return middle.includes('"compat":') || end.includes('"compat":') ? consulNameOf(this.parse()) : undefined;
     const spelling = plain.toLowerCase();
     return spelling === name ? undefined : spelling;
@@ -152,8 +154,19 @@ function headOf({ name, id, version }: RegistrationHeader): string {
   return `{"name":${JSON.stringify(name)},"id":${JSON.stringify(id)},"version":${JSON.stringify(version)},"interfaces"`;
 }
 
-/** Finds the name in `compat`, if only texts without escapes lead to it. */
-const plainConsulName = /^(.*?),"compat":\{"consul":\{(?:"\w+":"[^"\\]*",)*?"name":"([^"\\]*)"/s;
+/** Matches the start of `compat.consul` up to its name, if only strings without escapes lead to that name. */
+const plainConsulName = /,"compat":\{"consul":\{(?:"\w+":"[^"\\]*",)*?"name":"([^"\\]*)"/;
+
+/**
+ * Finds `compat.consul.name` without parsing, because the reports ask for it for every instance. With an escape or another
+ * order of keys it finds nothing, and the caller parses the text. The exception is a source that nests an imitation of
+ * `compat` in its `others`: if the real name is not plain, the imitation is found, on every member alike.
+ */
+function plainConsulNameIn(middle: string): string | undefined {
+  const match = plainConsulName.exec(middle);
+  // The metadata follows the real field, and can have any keys.
+  return match && !middle.slice(0, match.index).includes('"metadata":') ? match[1] : undefined;
+}
 
 /** Returns the JSON text of the interfaces, unless the text is unusual, or has an escape that could hide its end. */
 function interfacesIn(middle: string): string | undefined {
