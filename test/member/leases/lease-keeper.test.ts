@@ -302,6 +302,20 @@ describe('a wave of expiries', () => {
     expect(world.keeper.scheduled).toBe(0);
   });
 
+  test('goes only as fast as the member applies it, so that writes never wait behind the whole wave', () => {
+    for (let i = 0; i < 10_000; i++) world.register(`i${i}`);
+    while (world.expiries === 0) world.pass(tickMs);
+    world.commits = false;
+    let longestQueue = 0;
+    for (let entries = 0; entries < 30; entries++) {
+      world.pass(maxContactAgeTicks * tickMs);
+      longestQueue = Math.max(longestQueue, world.raft.lastIndex - world.state.appliedIndex);
+      world.applyNext(1);
+    }
+    expect(longestQueue).toBeLessThanOrEqual(3);
+    expect([world.expiries, world.state.catalog.counts().unhealthy]).toEqual([10, 10_000]);
+  });
+
   test('spares an instance that sends a heartbeat while its expiry is queued', () => {
     const leases = Array.from({ length: 2_500 }, (_, i) => world.register(`i${i}`));
     while (world.expiries === 0) world.pass(tickMs);

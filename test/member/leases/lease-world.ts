@@ -91,8 +91,12 @@ export class LeaseWorld {
 
   /** Applies what waits, where the log commits. */
   commit(): void {
-    if (!this.commits) return;
-    for (const data of this.#log.splice(0)) {
+    if (this.commits) this.applyNext(this.#log.length);
+  }
+
+  /** Applies this many of the waiting entries, as a member does that has too little CPU time. */
+  applyNext(count: number): void {
+    for (const data of this.#log.splice(0, count)) {
       for (const { type, instance } of this.state.apply(this.state.appliedIndex + 1, data).events) {
         if (type === 'registered' || type === 'updated') this.keeper.registered(instance);
       }
