@@ -60,7 +60,10 @@ export const tokenRequest = z.strictObject({
   name: tokenName
     .refine((name) => !reservedNames.includes(name), 'This name is reserved. Choose another one')
     .describe('The name of the token, which the history shows for its changes.'),
-  read: z.literal(true, 'Every token may read, so omit it').optional().describe('Every token without read_services may read all services.'),
+  read: z
+    .literal(true, 'Every token may read, so omit it')
+    .optional()
+    .describe('Every token without read_services may read all services.'),
   write: z
     .array(namePattern)
     .max(maxPatterns)
