@@ -136,7 +136,7 @@ spec:
               value: http://$(POD).$(DOMAIN):8500
             - name: MANIFEST_GRPC_ADDRESS
               value: $(POD).$(DOMAIN):8502
-            # The name of a pod is fixed, also if its volume is lost.
+            # The name of a pod is fixed, even if its volume is lost.
             - name: MANIFEST_REJOIN
               value: "true"
             - name: MANIFEST_DATA_DIR

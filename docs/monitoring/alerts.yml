@@ -60,7 +60,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Most hosts have sent no heartbeats since {{ $value | humanizeTimestamp }}"
-          description: Their services may still run. Check the network to the registry, a proxy or a certificate. See docs/traffic.md.
+          description: Their services may still run. Check the network to the registry, a proxy or a certificate. See docs/failures.md#when-most-hosts-fall-silent.
 
       # Each member shows what the leader reports.
       - alert: ManifestLeaseClockSlow
@@ -69,7 +69,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Failure detection is slow since {{ $value | humanizeTimestamp }}"
-          description: A member is overloaded, so failed instances are detected late. "chora-manifest status" names it. See docs/overload.md.
+          description: A member is overloaded, so failed instances are detected late. "chora-manifest status" names it. See docs/failures.md#overload.
 
       - alert: ManifestExpiryHeld
         expr: max by (job, cluster) (manifest_expiry_held_since_seconds) > 0
@@ -77,7 +77,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No instance expires since {{ $value | humanizeTimestamp }}"
-          description: An overloaded member loses heartbeats, so failed instances stay listed. Reduce the load. See docs/overload.md.
+          description: An overloaded member loses heartbeats, so failed instances stay listed. Reduce the load. See docs/failures.md#overload.
 
       - alert: ManifestSlowDisk
         expr: histogram_quantile(0.9, rate(manifest_storage_write_duration_seconds_bucket[5m])) > 0.25

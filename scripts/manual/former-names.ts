@@ -1,13 +1,23 @@
 /**
- * The names that a page had in the rendered manual of earlier releases. Messages of those releases and bookmarks still
- * use these names, so the site also has the page under each of them. A static redirect would lose the link's anchor.
+ * The names that pages had in the rendered manual of earlier releases, each with the page or section that now has the
+ * text. Messages of those releases and bookmarks still use these names, so the site also has the present page under
+ * each of them. A static redirect would lose the link's anchor.
  */
-export const formerNames: Readonly<Record<string, readonly string[]>> = {
-  'docs/internals/upgrade-early-builds.md': ['upgrade-early-builds.html'],
-  'docs/concepts.md': ['glossary.html'],
-  'docs/internals/architecture.md': ['internals/overload.html'],
-  'docs/internals/testing.md': ['internals/guarantees.html'],
-  'docs/mcp.md': ['agents.html'],
-  'docs/recovery.md': ['backup.html'],
-  'docs/why.md': ['verdicts.html'],
+export const formerNames: Readonly<Record<string, string>> = {
+  'agents.html': 'docs/mcp.md',
+  'audit.html': 'docs/security.md#audit',
+  'backup.html': 'docs/recovery.md',
+  'client-behaviour.html': 'docs/failures.md',
+  'glossary.html': 'docs/concepts.md#glossary',
+  'internals/guarantees.html': 'docs/internals/testing.md',
+  'internals/overload.html': 'docs/internals/architecture.md#overload-and-the-lease-clock',
+  'keys.html': 'docs/consul.md#keys',
+  'overload.html': 'docs/failures.md#overload',
+  'patroni.html': 'docs/consul.md#patroni-vault-and-rabbitmq',
+  'promises.html': 'docs/consistency.md#six-promises',
+  'served-instances.html': 'docs/calls.md#served-instances',
+  'traffic.html': 'docs/failures.md#who-gets-traffic',
+  'upgrade-early-builds.html': 'docs/internals/upgrade-early-builds.md',
+  'verdicts.html': 'docs/why.md',
+  'witnesses.html': 'docs/calls.md#find-out-that-calls-fail',
 };

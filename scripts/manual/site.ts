@@ -77,9 +77,9 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
     pages: pages.map((page) => ({ ...page, link: nameInSite(sourceOf(contents, page.link)) })),
   }));
   const searched: { url: string; page: string; heading: string; text: string }[] = [];
-  // No page links to the second file, which keeps an address that released programs print.
-  const sources = new Set([contents, 'docs/witnesses.md']);
-  const writePage = (source: string, name: string): Rendered => {
+  const sources = new Set([contents]);
+  /** @param movedTo the anchor of the section that was once the page with this name */
+  const writePage = (source: string, name: string, movedTo?: string): Rendered => {
     const page = renderSource(source, (link) => {
       const [path = '', anchor] = link.split('#');
       const target = sourceOf(source, path);
@@ -88,7 +88,11 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
       sources.add(target);
       return linkBetween(name, nameInSite(target)) + (anchor ? `#${anchor}` : '');
     });
-    write(name, layOut(name, page, groups));
+    const section = page.sections.find(({ anchor }) => anchor === movedTo);
+    const pointer = section
+      ? `<p>The page at this address is now the section <a href="#${movedTo}">${escapeHtml(section.heading)}</a>.</p>\n`
+      : '';
+    write(name, layOut(name, { ...page, html: pointer + page.html }, groups));
     return page;
   };
   // The loop also visits the sources that its pages link to.
@@ -99,7 +103,10 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
       continue;
     }
     const page = writePage(source, name);
-    for (const former of formerNames[source] ?? []) writePage(source, former);
+    for (const [former, target] of Object.entries(formerNames)) {
+      const [present, movedTo] = target.split('#');
+      if (present === source) writePage(source, former, movedTo);
+    }
     // The search covers the pages of the sidebar and the internals. The changelog would match nearly every word.
     const isInSidebar = groups.some(({ pages }) => pages.some(({ link }) => link === name));
     if (!isInSidebar && !source.startsWith('docs/internals/')) continue;

@@ -1,6 +1,6 @@
 /**
  * The one table that says which instances get traffic through which interface. The interfaces, `test/api/traffic.test.ts` and
- * `docs/traffic.md` all follow it. A new interface adds a column to `TrafficRow`, and the compiler then asks for the rest.
+ * `docs/failures.md` all follow it. A new interface adds a column to `TrafficRow`, and the compiler then asks for the rest.
  */
 
 import type { CheckState, CheckStatus } from './checks/checks.ts';

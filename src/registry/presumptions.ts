@@ -1,7 +1,7 @@
 /**
  * A cold start makes instances `unknown`, although nearly all of them still run. If they lost their traffic, the first
  * instance that reports again would get the traffic of all others. So an instance that was `up` is *presumed* to be as it
- * was, until the registry observes it again or that observation is overdue (docs/traffic.md). Likewise, an
+ * was, until the registry observes it again or that observation is overdue (docs/failures.md). Likewise, an
  * instance that had failed is presumed to be unhealthy, so that it is no fallback, and the reports still show it.
  */
 

@@ -101,6 +101,12 @@ describe('the manual at a member', () => {
     expect(broken).toEqual([]);
   });
 
+  test('shows a merged page under its former address, with its anchors and a link to its section', async () => {
+    expect(await isBroken(`${url}/docs/keys.md#lock-a-key`)).toBe(false);
+    const page = await (await fetch(`${url}/manual/keys.html`)).text();
+    expect(page).toMatch(/<main>\s*<p>[^<]+<a href="#keys">Keys<\/a>/);
+  });
+
   test('lets the search find the help of a subcommand, and the internals', () => {
     const sections = readFileSync(join(directory, 'sections.js'), 'utf8');
     expect(sections).toMatch(/"commands\.html#member-invite"[^}]*--valid-minutes/);
@@ -134,9 +140,7 @@ test('messages and comments name pages and sections that exist', () => {
 
 test.each(['docs', 'docs/internals'])('%s/README.md lists every page of its folder', (folder) => {
   const pages = readdirSync(join(project, folder)).filter((name) => name.endsWith('.md') && name !== 'README.md');
-  // A page that has moved only keeps its address, and leads to the new place.
-  const current = pages.filter((name) => !read(`${folder}/${name}`).includes('This page has moved'));
-  expect(current.filter((name) => !read(`${folder}/README.md`).includes(`](${name})`))).toEqual([]);
+  expect(pages.filter((name) => !read(`${folder}/README.md`).includes(`](${name})`))).toEqual([]);
 });
 
 // npm only links to a folder. Another user, such as that of a systemd unit, often cannot open the checkout.

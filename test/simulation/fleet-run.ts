@@ -1,6 +1,6 @@
 /**
  * This world runs a fleet of hosts and services, and judges the registry by what really runs there. It checks the six
- * promises of docs/promises.md, each with one file in `fleet/promises/`. The members, the host agents, the clients, the
+ * promises of docs/consistency.md, each with one file in `fleet/promises/`. The members, the host agents, the clients, the
  * steps of `drain`, the reports and the alert rules are production code. Processes, container engines, probes, disks and
  * networks are simulated.
  */

@@ -38,7 +38,7 @@ interface LaterTicket {
 }
 
 /**
- * Measures time by finished work, so that leases age slowly while heartbeats wait in this process (docs/overload.md).
+ * Measures time by finished work, so that leases age slowly while heartbeats wait in this process (docs/failures.md).
  *
  * Code that queues a heartbeat, or bytes that may be a heartbeat, takes a ticket, and returns it when the work leaves
  * the queue. A round ends when all tickets that were taken before it began have been returned. So a heartbeat passes

@@ -23,7 +23,7 @@ export type ExpiryDecision = 'unhealthy' | 'presumed' | 'kept' | 'undecided';
 
 /**
  * Runs on the leader, records the beginning and the end of a mass silence, and decides which instances keep their traffic
- * through it (docs/traffic.md). The silence and its grace are in the replicated state, so the next leader continues them.
+ * through it (docs/failures.md). The silence and its grace are in the replicated state, so the next leader continues them.
  * All times are on the lease clock.
  */
 export class SilenceWatch {

@@ -10,7 +10,7 @@ const moveAway = (ids: Ids) => `${names(ids)}, move ${theirDirectories(ids)} awa
 const invite = `run ${memberCommand('invite')} on a member, and use the command that it prints, with an empty data directory.`;
 const addAsVoter = (id?: string) => `To add ${id} as one more voter, restart it without "replaces" in its options.`;
 const reduceLoad =
-  'If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/overload.md.';
+  'If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/failures.md#overload.';
 const whileItLeads = (id?: string) =>
   ` While ${id} leads, all writes are slow and failed instances are detected late, so let another member lead: run ${memberCommand('transfer-leader NODE-ID')}.`;
 const checkNetwork = (id: string | undefined, leader: string) =>
@@ -295,7 +295,7 @@ const describe = {
       ? `Do not stop ${names(ids)} now: the cluster tolerates no failure.`
       : `Do not stop more than ${tolerated} of ${names(ids)} now: the cluster needs the others.`,
   'gateway-slow': (_, addresses: Ids) =>
-    `Heartbeats wait in the gateway on ${names(addresses)}. Failed instances that use this gateway are detected late. Check the gateway's CPU time, its load, and its connections to the members: see docs/overload.md.`,
+    `Heartbeats wait in the gateway on ${names(addresses)}. Failed instances that use this gateway are detected late. Check the gateway's CPU time, its load, and its connections to the members: see docs/failures.md#overload.`,
   'heartbeats-rejected': ([id], count: number, clients: Ids) =>
     `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. ${enrolAgain} ` +
     'If one of your services sends them, its instances are removed, so give it a valid token, or let all members accept the old auth-token too, unless it was leaked: see "Replace the shared token" in docs/access.md.',

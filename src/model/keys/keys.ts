@@ -1,4 +1,4 @@
-/** This file has the types of Consul's keys, which hold configuration and coordinate programs (docs/keys.md). */
+/** This file has the types of Consul's keys, which hold configuration and coordinate programs (docs/consul.md). */
 
 import type { ServedOptions } from '../service.ts';
 

@@ -1,4 +1,4 @@
-/** This file has the types of Consul's sessions, which hold locks on keys (docs/keys.md). */
+/** This file has the types of Consul's sessions, which hold locks on keys (docs/consul.md). */
 
 import { RegistryError } from '../errors.ts';
 import type { ServedOptions } from '../service.ts';

@@ -94,7 +94,7 @@ test('every admin operation of REST and gRPC leaves one entry and one log line, 
 });
 
 test('each admin operation has its own name, which the manual lists', () => {
-  const page = readFileSync(new URL('../../../docs/audit.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/security.md', import.meta.url), 'utf8');
   const names = Object.values(operations).flatMap(({ audit }) => audit?.name ?? []);
   expect(new Set(names).size).toBe(names.length);
   expect(names.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);

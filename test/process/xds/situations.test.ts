@@ -1,6 +1,6 @@
 /**
  * Runs one table of situations against the real Envoy and stock gRPC clients. The expected shares come from
- * `docs/traffic.md` and `docs/xds.md`. Each instance has a REST server for Envoy and a gRPC server for the other clients.
+ * `docs/failures.md` and `docs/xds.md`. Each instance has a REST server for Envoy and a gRPC server for the other clients.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

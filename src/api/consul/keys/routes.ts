@@ -25,7 +25,7 @@ const keysPath = '/v1/kv/';
 /** The fast path serves a read only if it has no other query parameters than these. */
 const readParameters = ['index', 'wait', 'stale', 'consistent', 'dc', 'raw', 'recurse', 'keys', 'separator'];
 
-/** Consul's API for keys and transactions (docs/keys.md). */
+/** Consul's API for keys and transactions (docs/consul.md). */
 export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
   const ofKey = (
     method: EndpointSpec['method'],

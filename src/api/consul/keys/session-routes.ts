@@ -21,7 +21,7 @@ import { sendList, sessionJson } from './responses.ts';
 
 const maxBodyBytes = 64 * 1024;
 
-/** Consul's API for sessions (docs/keys.md). */
+/** Consul's API for sessions (docs/consul.md). */
 export function sessionRoutes(options: CompatOptions): ServedRoute[] {
   const { datacenter } = options;
   const write = (path: string, operation: Operation, handle: ServedRoute['handle']) =>

@@ -96,7 +96,7 @@ function fieldsOfStep(step: unknown, place: string): StepFields {
   if (other === undefined) return parseFields(KV, stepFields, `${place}: KV`);
   throw new RegistryError(
     'not_found',
-    `${place}: Manifest supports only KV operations in a transaction, and no ${other} operations. See docs/keys.md.`,
+    `${place}: Manifest supports only KV operations in a transaction, and no ${other} operations. See docs/consul.md#keys.`,
   );
 }
 
