@@ -1,4 +1,4 @@
-/** Says which figures the README and docs/performance.md show. */
+/** Says which figures the README, docs/performance.md and the summary of features in the report show. */
 import { regionCases } from '../regions/cases.ts';
 import type { Figures, PageRow, PageTable, Place } from './figures.ts';
 
