@@ -44,7 +44,7 @@ variables:
   MANIFEST_DNS_PORT: {"pattern":"^([0-9]+)$","range":[1,65535],"message":"must be a port number from 1 to 65535"}
   MANIFEST_DNS_ALLOW: {}
   MANIFEST_DATACENTER: {}
-  MANIFEST_DEFAULT_ENVIRONMENT: {"pattern":"^(?i:development|dev|staging|stage|production|prod)$","message":"must be \"development\", \"staging\" or \"production\""}
+  MANIFEST_DEFAULT_ENVIRONMENT: {"pattern":"^(?i:development|dev|staging|stage|production|prod|(staging|development)-[a-z0-9]([a-z0-9-]*[a-z0-9])?|[a-z0-9]([a-z0-9-]*[a-z0-9])?-on-(staging|development)(-[a-z0-9]([a-z0-9-]*[a-z0-9])?)?)$","message":"must be \"development\", \"staging\", \"production\" or a further environment such as \"staging-qa\" or \"pr-12-on-staging\""}
   MANIFEST_CONSUL_IDS: {"pattern":"^(agent|cluster)$","message":"must be one of agent, cluster"}
   MANIFEST_TICK_MS: {"pattern":"^([0-9]+|([0-9.]+(ns|us|µs|μs|ms|s|m|h|d))+)$","range":[1,100],"message":"must be a whole number of milliseconds from 1 to 100; you can also write it with a unit, such as 50ms"}
   MANIFEST_RAFT_HEARTBEAT_MS: {"pattern":"^([0-9]+|([0-9.]+(ns|us|µs|μs|ms|s|m|h|d))+)$","range":[1,600000],"message":"must be a whole number of milliseconds from 1 to 600000; you can also write it with a unit, such as 50ms"}
