@@ -35,7 +35,7 @@
   value: $(POD).$(DOMAIN):8502
 {{- /* A single member has no cluster to rejoin, and refuses this option. */}}
 {{- if gt (int $members.replicas) 1 }}
-# The name of a pod is fixed, also if its volume is lost.
+# The name of a pod is fixed, even if its volume is lost.
 - name: MANIFEST_REJOIN
   value: "true"
 {{- end }}
