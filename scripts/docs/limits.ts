@@ -2,6 +2,8 @@ import { completeLimits } from '../../src/api/api-options.ts';
 import { maxNames } from '../../src/api/xds/stream.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
+import { maxEnvironmentCharacters } from '../../src/model/environment-names.ts';
+import { maxFurtherEnvironments } from '../../src/model/environment-refusals.ts';
 import {
   defaultMaxKeys,
   greatestMaxKeys,
@@ -39,6 +41,10 @@ export function limitsTable(): string {
     ['a registration as JSON', size(maxRecordBytes)],
     ['name of a service', `${maxNameCharacters} characters: lowercase letters, digits, hyphens`],
     ['id of an instance', `${maxIdCharacters} characters: letters, digits, hyphens`],
+    [
+      'further environments of a service',
+      `${maxFurtherEnvironments}, with names of at most ${maxEnvironmentCharacters} characters`,
+    ],
     ['description', `${maxDescriptionCharacters} characters`],
     ['interfaces, tags and dependencies of an instance', `${maxIndexedValues} each`],
     ['weight', `1 to ${count(maxWeight)}`],
