@@ -27,6 +27,7 @@ COPY tsconfig.json tsconfig.build.json ./
 COPY proto ./proto
 COPY scripts/build.ts scripts/bundle.ts scripts/embed-schema.mjs scripts/run-typescript.mjs ./scripts/
 COPY scripts/release ./scripts/release
+COPY bin ./bin
 COPY src ./src
 # The manual shows the files that its pages link to.
 COPY scripts/manual ./scripts/manual

@@ -24,9 +24,9 @@ if (['serve', 'join'].includes(process.argv[2])) {
   restartWithMemberSettings();
 }
 
-// Only a clone has the packages that the unbundled modules import.
-const isClone = () =>
-  ['src/cli', 'node_modules/commander'].every((path) => existsSync(new URL(`../${path}`, import.meta.url)));
+// Only a clone has the unbundled modules and the packages that they import.
+const neededUnbundled = ['../dist/cli/main.unbundled.js', '../node_modules/commander'];
+const isClone = () => neededUnbundled.every((path) => existsSync(new URL(path, import.meta.url)));
 
 if (process.sourceMapsEnabled && isClone()) {
   // With `--enable-source-maps`, stack traces and CPU profiles name the file of each function.

@@ -10,6 +10,7 @@ import { bundle, bundleTestRegistry, withoutSchemaCompilers } from './bundle.ts'
 import { buildManual } from './manual/site.ts';
 import { type BundledModules, componentsOf } from './release/components.ts';
 import { noticesFile, noticesOf } from './release/notices.ts';
+import { ignoreUnneededFiles } from './release/packed-files.ts';
 import { sbomFile, sbomOf } from './release/sbom.ts';
 
 const project = dirname(import.meta.dirname);
@@ -69,3 +70,5 @@ await build({
 const components = componentsOf(project, bundled);
 writeFileSync(at(sbomFile), sbomOf(JSON.parse(readFileSync(at('package.json'), 'utf8')), components));
 writeFileSync(at(noticesFile), noticesOf(components));
+
+ignoreUnneededFiles(project, ['dist/bundle', 'dist/manual', 'dist/ui', sbomFile, noticesFile]);

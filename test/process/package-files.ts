@@ -12,13 +12,8 @@ export function filesBelow(folder: string): string[] {
     .map((entry) => relative(folder, join(entry.parentPath, entry.name)));
 }
 
-/** Requires that these are exactly the files that the package `chora-manifest` must have. */
+/** Requires that these files of the package `chora-manifest` are its bundles, its texts and a few loose modules. */
 export function expectWholePackage(files: readonly string[]): void {
-  const isUi = (path: string) => path.startsWith('ui/');
-  const sources = filesBelow(from('src')).filter((path) => path.endsWith('.ts') && !isUi(path));
-  const modules = sources.flatMap((path) =>
-    ['.js', '.js.map', '.d.ts'].map((end) => `dist/${path.slice(0, -3)}${end}`),
-  );
   const others = ['deploy', 'docs', 'examples', 'proto'].flatMap((folder) =>
     filesBelow(from(folder))
       .filter((path) => !/(^|\/)(target|__pycache__)\//.test(path))
@@ -33,7 +28,16 @@ export function expectWholePackage(files: readonly string[]): void {
   expect(ui.filter((path) => /\.(ts|tsx|map)$/.test(path))).toEqual([]);
   const bundle = files.filter((path) => /^dist\/bundle\/[\w-]+\.cjs$/.test(path));
   expect(bundle).toContain('dist/bundle/program.cjs');
-  const entries = ['dist/cli/main.unbundled.js', 'dist/testing/index.unbundled.js', 'dist/testing/bundle.js'];
-  const built = [...modules, ...bundle, ...entries, 'dist/sbom.cdx.json', 'dist/THIRD-PARTY-NOTICES.txt'];
+  const modules = files.filter((path) => /^dist\/.*\.(js|js\.map|d\.ts)$/.test(path) && !ui.includes(path));
+  const built = [...modules, ...bundle, 'dist/sbom.cdx.json', 'dist/THIRD-PARTY-NOTICES.txt'];
   expect(files.toSorted()).toEqual([program, ...built, ...ui, ...others, ...texts].sort());
+  expectNoLooseServer(modules);
+}
+
+/** The client, the launcher and the child processes are less than a fifth of the sources. The rest is only bundled. */
+function expectNoLooseServer(modules: readonly string[]): void {
+  const sources = filesBelow(from('src')).filter((path) => path.endsWith('.ts'));
+  expect(modules.filter((path) => path.endsWith('.js')).length).toBeLessThan(sources.length / 5);
+  const serverModule = /\/(serve-member|command-executor|durable-storage|run-agent|program|\w+\.unbundled)\.[^/]+$/;
+  expect(modules.filter((path) => serverModule.test(path))).toEqual([]);
 }

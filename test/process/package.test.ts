@@ -72,7 +72,7 @@ function importsOf(name: string): string[] {
   return [...new Set(specifiers)].filter((specifier) => !specifier.startsWith('node:')).sort();
 }
 
-test('chora-manifest has all built sources, the documentation and nothing else', () => {
+test('chora-manifest has the bundles, the client and the documentation, and no loose copy of the server', () => {
   expectWholePackage(filesBelow(installed('chora-manifest')));
 });
 
