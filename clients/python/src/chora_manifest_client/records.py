@@ -313,11 +313,19 @@ class HealthReport(TypedDict, total=False):
     storage_backend: str
     storage_healthy: bool
     node: str
+    #: ``None`` while the member knows no leader, although the declared type does not say so.
     leader: str
     term: int
 
 
-class WatcherRecord(TypedDict):
+class _OptionalOfWatcherRecord(TypedDict, total=False):
+    #: ``xds`` for a gRPC client that follows the service through xDS. Absent for a watch or a long poll.
+    kind: str
+    #: The node id and the gRPC library that an xDS client reports.
+    agent: str
+
+
+class WatcherRecord(_OptionalOfWatcherRecord):
     """A watch or long poll that includes a service."""
 
     #: The member that serves it.
@@ -498,7 +506,7 @@ class ServiceDependencies(Judged):
     ready: bool
 
 
-class ServiceDependents(TypedDict):
+class ServiceDependents(Judged):
     """The services that depend on a service."""
 
     name: str
