@@ -35,6 +35,7 @@ COPY docs ./docs
 COPY deploy ./deploy
 COPY examples ./examples
 COPY clients/python/README.md ./clients/python/
+COPY scripts/bench/RESULTS.md ./scripts/bench/
 COPY README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE ./
 RUN npm run build
 
