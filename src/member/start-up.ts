@@ -6,7 +6,7 @@ import type { History } from '../history/history.ts';
 import { isLocalEvent } from '../history/local-events.ts';
 import { initialMembership, memberIds } from '../raft/membership.ts';
 import { rostersLevel } from '../registry/levels.ts';
-import type { RegistryState } from '../registry/registry-state.ts';
+import type { ProjectedState } from '../roster/projected-state.ts';
 import { lapseMs } from '../roster/roster.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
@@ -21,7 +21,7 @@ import { readSnapshot } from './log/snapshot-keeper.ts';
 export async function loadData(
   settings: MemberSettings,
   facilities: MemberFacilities,
-): Promise<{ readonly opened: OpenedStorage; readonly state: RegistryState }> {
+): Promise<{ readonly opened: OpenedStorage; readonly state: ProjectedState }> {
   const { nodeId, initialVoters, rejoins, featureLevel } = settings;
   const { storage, clock, random, logger } = facilities;
   const withState = async (opened: OpenedStorage) => ({
@@ -48,7 +48,7 @@ export async function loadData(
  */
 export async function recallHistory(
   history: History,
-  state: RegistryState,
+  state: ProjectedState,
   guard: ReportGuard,
 ): Promise<(() => Promise<void>) | null> {
   const sinceMs = state.position.wallMs - 2 * lapseMs;

@@ -4,14 +4,11 @@
  */
 
 import { statusOfChecks } from '../model/checks/checks.ts';
-import { isPreview } from '../model/environment-names.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
 import { holdersOf } from '../model/maintenance.ts';
-import { standsForNodes } from '../model/nodes/nodes.ts';
 import type { Environment } from '../model/records.ts';
-import { isServing, isTakenAsUp } from '../model/traffic.ts';
-import { isGone } from '../roster/roster.ts';
+import { isTakenAsUp } from '../model/traffic.ts';
 import { isExcused } from './check-states.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import { failedChecksLevel, mergedElectionsLevel, presumptionLevel } from './levels.ts';
@@ -43,7 +40,6 @@ export function brokenInvariants(state: RegistryState, executor: CommandExecutor
   assertElections(inspection);
   assertSources(inspection);
   assertDrains(inspection);
-  assertRosters(inspection);
   return broken;
 }
 
@@ -184,26 +180,4 @@ function assertDrains({ state, instances, assert }: Inspection): void {
   for (const { name } of state.catalog.allServices())
     for (const tombstone of state.drainedTombstones(name))
       assert(!state.catalog.headerOf(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
-}
-
-function assertRosters({ state, assert }: Inspection): void {
-  for (const service of state.catalog.allServices()) {
-    if (standsForNodes(service.name)) continue;
-    let uncounted = 0;
-    for (const instance of service.instances())
-      if (isServing(instance) && !isPreview(instance.registration.metadata.environment)) uncounted++;
-    for (const roster of state.rosters.of(service.name)) {
-      assert(!isPreview(roster.environment), 'A preview has no roster', roster.environment);
-      uncounted -= roster.serving;
-      for (const { of } of roster.vacancies.all()) {
-        const instance = service.find(of.id);
-        assert(
-          isGone(of) || (!!instance && !isServing(instance)),
-          'The instance of a vacancy has left, or is listed and does not serve',
-          of,
-        );
-      }
-    }
-    assert(uncounted === 0, 'The rosters of a service count its serving instances', service.name);
-  }
 }

@@ -3,6 +3,7 @@
 import { isEnvironment } from '../model/environment-names.ts';
 import type { Environment } from '../model/records.ts';
 import { fates, vacancyKinds } from '../model/verdict.ts';
+import type { ProjectionLine } from '../registry/projection.ts';
 import type { Series } from './crash-loops.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';
@@ -88,11 +89,10 @@ export function sortUnclaimed({ unclaimed }: Roster): void {
 }
 
 /** Never throws, because a roster must not make a snapshot unreadable. It shortens the long texts that 0.5.0 has stored. */
-export function parseRosterLine(text: string): RosterLine {
-  let service: string | undefined;
+export function checkedRosterLine(unchecked: ProjectionLine): RosterLine {
+  const { service } = unchecked;
   try {
-    const line: StoredRoster = JSON.parse(text);
-    if (typeof line.service === 'string') service = line.service;
+    const line = unchecked as StoredRoster;
     const { environment, serving, servingSinceMs, last, surplus = [], relapses = [] } = line;
     check(service !== undefined && isEnvironment(environment), 'service or environment');
     check([serving, servingSinceMs, ...surplus].every(isCount), 'count or time');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture, SectionName } from '../../src/registry/snapshot.ts';
+import type { ProjectedState } from '../../src/roster/projected-state.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { PoolBlocks } from '../garbage.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf } from '../harness/machine-driver.ts';
@@ -64,7 +64,7 @@ function textOf(capture: RegistryCapture, ...names: readonly SectionName[]): str
   return lines.join('').replace(/\\(u....|.)/g, '.');
 }
 
-function checkSnapshot(state: RegistryState): void {
+function checkSnapshot(state: ProjectedState): void {
   const capture = captureOf(state);
   const bytes = bytesOf(capture);
   const hash = hashOf(state);
@@ -86,7 +86,7 @@ function checkSnapshot(state: RegistryState): void {
   expect(longest, 'the longest text of the rosters').toBeLessThanOrEqual(maxRosterTextLength);
 }
 
-function estimateOf(state: RegistryState): number {
+function estimateOf(state: ProjectedState): number {
   const remembered = Object.values(state.rememberedBytes).reduce((sum, bytes) => sum + bytes);
   // These parts have a limit in number, or a quota that is not part of the state.
   const others = [

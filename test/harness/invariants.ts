@@ -1,6 +1,8 @@
 import { ReportGuard } from '../../src/base/report-guard.ts';
 import { brokenInvariants } from '../../src/registry/invariants.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
+import { brokenRosterInvariants } from '../../src/roster/invariants.ts';
+import type { ProjectedState } from '../../src/roster/projected-state.ts';
 
 /** A check reads the whole state. So a state with twice this many records is checked after every second entry, and so on. */
 const recordsPerEntry = 64;
@@ -20,7 +22,7 @@ export function checkInvariants(report: (message: string) => void = fail): void 
     const records = state.storedInstances + state.bareLeases.size + state.keys.used.keys;
     const interval = after === 'snapshot' ? 1 : Math.max(1, Math.ceil(records / recordsPerEntry));
     if (records > maxRecords || state.appliedIndex % interval !== 0) return;
-    const [broken] = brokenInvariants(state, executor);
+    const [broken] = [...brokenInvariants(state, executor), ...brokenRosterInvariants(state as ProjectedState)];
     if (broken) report(`An invariant is broken after the ${after} with index ${state.appliedIndex}. ${broken}`);
   };
 }

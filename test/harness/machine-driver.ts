@@ -5,8 +5,8 @@ import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/
 import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture, replicatedPartOf } from '../../src/registry/snapshot.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 import './invariants.ts';
 
 export const ttl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
@@ -22,13 +22,13 @@ export function entry(requestId: string, command: Command, stamp: Stamp): Uint8A
 
 /** One state machine, fed with commands whose index, request id and stamp are counted up where a test names none. */
 export class MachineDriver {
-  readonly state: RegistryState;
+  readonly state: ProjectedState;
   wallMs = 1_700_000_000_000;
   leaseMs = 1_000;
   #requests = 0;
 
   constructor(limits: Partial<RegistryLimits> = {}) {
-    this.state = new RegistryState(limits);
+    this.state = emptyState(limits);
   }
 
   apply(command: Command, requestId = `request-${this.#requests++}`): ApplyOutcome {
@@ -90,7 +90,7 @@ export function bytesOf(capture: RegistryCapture): Buffer {
   return Buffer.concat([...encodeCapture(capture)]);
 }
 
-export function captureOf(state: RegistryState): RegistryCapture {
+export function captureOf(state: ProjectedState): RegistryCapture {
   return inOneGo(state.capturing());
 }
 
@@ -98,12 +98,12 @@ export function instancesIn(capture: Pick<RegistryCapture, 'instances'>): Instan
   return Array.from(capture.instances, instanceOf);
 }
 
-export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): RegistryState {
-  return inOneGo(RegistryState.restoring(capture, limits));
+export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): ProjectedState {
+  return inOneGo(restoringState(capture, limits));
 }
 
 /** Equal on all members at equal indexes. */
-export function hashOf(state: RegistryState): string {
+export function hashOf(state: ProjectedState): string {
   return createHash('sha256')
     .update(bytesOf(replicatedPartOf(captureOf(state))))
     .digest('hex');
@@ -119,6 +119,6 @@ export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length, orig
 }
 
 /** A state that went through a snapshot's bytes. */
-export function throughSnapshot(state: RegistryState, limits: Partial<RegistryLimits> = {}): RegistryState {
+export function throughSnapshot(state: ProjectedState, limits: Partial<RegistryLimits> = {}): ProjectedState {
   return stateOf(decodeCapture(bytesOf(captureOf(state))), limits);
 }

@@ -1,6 +1,6 @@
 import type { Command, CommandResult, Instance } from '../../src/model/machine.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { instancesOf } from '../registry/instances.ts';
 import type { Draw } from './generate.ts';
 import type { AppendMapInput, AppendMapOutput } from './models/append-map.ts';
@@ -34,7 +34,7 @@ export function createAppendMap(): (input: AppendMapInput) => AppendMapOutput {
 
 /** The production state machine, asked as a member asks it. */
 export class RegistryObject {
-  readonly #state = new RegistryState({ tombstoneMs: 5_000 });
+  readonly #state = emptyState({ tombstoneMs: 5_000 });
   #index = 0;
   #leaseMs = 1;
 

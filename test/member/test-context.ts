@@ -10,7 +10,7 @@ import { initialMembership } from '../../src/raft/membership.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import type { RaftCore } from '../../src/raft/types.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
@@ -76,7 +76,7 @@ export function testContext({ settings, facilities, raft, send, ...rest }: Conte
     raft: (raft ?? emptyRaft) as RaftCore,
     scheduler: new Scheduler(facilities?.clock ?? systemClock),
     guard: new ReportGuard(),
-    state: new RegistryState(),
+    state: emptyState(),
     standing: emptyRaft.standing(),
     leadsSinceMs: null,
     failure: null,

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { processScheduler } from '../../src/base/runtime/scheduler.ts';
 import { readSnapshot } from '../../src/member/log/snapshot-keeper.ts';
 import { type MigratingMember, migrate } from '../../src/migration/migrate.ts';
-import type { RegistryState } from '../../src/registry/registry-state.ts';
+import type { ProjectedState } from '../../src/roster/projected-state.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { ReadOnlyFiles } from '../../src/storage/read-only-files.ts';
@@ -31,14 +31,14 @@ afterEach(() => {
   fs.rmSync(directory, { recursive: true, force: true });
 });
 
-async function migrated(place: string, member = alone): Promise<RegistryState> {
+async function migrated(place: string, member = alone): Promise<ProjectedState> {
   await migrate(place, member, logger);
   const storage = new DurableStorage(new ReadOnlyFiles(place));
   await storage.open();
   return readSnapshot(storage, processScheduler).finally(() => storage.close());
 }
 
-async function migratedThree(): Promise<readonly RegistryState[]> {
+async function migratedThree(): Promise<readonly ProjectedState[]> {
   return Promise.all(three.map((nodeId) => migrated(at(nodeId), { ...alone, nodeId, initialVoters: three })));
 }
 

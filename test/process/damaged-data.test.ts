@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../src/member/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { restoringState } from '../../src/roster/projected-state.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { decodeCapture } from '../harness/machine-driver.ts';
@@ -39,7 +39,7 @@ async function linesIn(path: string): Promise<Buffer> {
 
 /** Reads the file without a member, which would forget the vacancies when they are a week old. */
 async function expectOtherRosters(file: string): Promise<void> {
-  const { rosters } = inOneGo(RegistryState.restoring(decodeCapture(await linesIn(file))));
+  const { rosters } = inOneGo(restoringState(decodeCapture(await linesIn(file))));
   for (const name of names) {
     const [roster] = rosters.of(name);
     expect(roster).toMatchObject({ serving: 2, usual: 3 });

@@ -40,7 +40,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ["{ type: 'open-term',", "$& note: this.#parts.levels.hasNotes ? 'field' : undefined,"],
   ],
   'src/registry/command-executor.ts': [
-    ['export class CommandExecutor {', '$& notes = [];'],
+    ['export class CommandExecutor<Reader = unknown> {', '$& notes = [];'],
     [
       '*execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {',
       `$& if (command.note) this.notes = [...this.notes, command.note];
@@ -48,7 +48,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ],
   ],
   'src/registry/registry-state.ts': [
-    ['export class RegistryState {', '$& get notes() { return this.#executor.notes; }'],
+    ['export class RegistryState<Reader = unknown> {', '$& get notes() { return this.#executor.notes; }'],
     ['return { header,', '$& notes: this.notes,'],
     ['unrestored satisfies Record<string, never>;', '$& state.#executor.notes = capture.notes;'],
   ],

@@ -7,8 +7,8 @@ import { hashOf } from '../../src/api/access/secrets.ts';
 import { inOneGo } from '../../src/base/slices.ts';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../src/member/backup/backup-files.ts';
 import { instanceOf, pack } from '../../src/registry/catalog/packed-registration.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
+import { type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 import { callAsAdmin } from '../harness/released-level-9.ts';
 import { call } from '../harness/rest.ts';
 
@@ -34,7 +34,7 @@ export async function expectRowsAndRosters(directory: string): Promise<void> {
 
   await saveBackup(join(directory, 'replayed.snapshot'), await backUpDirectory(join(directory, 'node-1')));
   for (const file of ['replayed.snapshot', 'backup.snapshot']) {
-    const state = inOneGo(RegistryState.restoring(await captureIn(join(directory, file))));
+    const state = inOneGo(restoringState(await captureIn(join(directory, file))));
     for (const prefix of prefixes) expectRosters(state, prefix);
   }
 }
@@ -51,7 +51,7 @@ function expectRows({ instances }: RegistryCapture): void {
   );
 }
 
-function expectRosters({ rosters }: RegistryState, prefix: string): void {
+function expectRosters({ rosters }: ProjectedState, prefix: string): void {
   const of = (kind: string) => rosters.of(`${kind}-${prefix}`)[0];
   expect(of('expected')).toMatchObject({ environment: 'staging', serving: 1, usual: 131 });
   expect(of('retired')).toBeUndefined();

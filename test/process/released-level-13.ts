@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { backUpDirectory, saveBackup } from '../../src/member/backup/backup-files.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
+import { restoringState } from '../../src/roster/projected-state.ts';
 import { instancesIn } from '../harness/machine-driver.ts';
 import { captureIn } from './released-level-12.ts';
 
@@ -36,7 +36,7 @@ function expectRound(capture: RegistryCapture, prefix: string): void {
   const clashing = instancesIn(capture).filter(({ registration }) => registration.name === `pay-${prefix}`);
   expect(clashing.map(({ maintenance }) => Boolean(maintenance?.draining))).toEqual([false, false]);
 
-  const { rosters } = inOneGo(RegistryState.restoring(capture));
+  const { rosters } = inOneGo(restoringState(capture));
   expect(rosters.of(`twins-${prefix}`)).toMatchObject([{ serving: 2, usual: 1 }]);
   expect(rosters.of(`expected-${prefix}`)[0]?.vacancies.all()).toMatchObject(Array(130).fill({ isAdded: true }));
 }

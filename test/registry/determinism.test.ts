@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { bytesOf, captureOf, hashOf, stateOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import { RandomLog } from './random-commands.ts';
@@ -14,7 +14,7 @@ const entries = 1_200;
 describe.each(seeds)('with seed %i', (seed) => {
   const log = new RandomLog(seed);
   const data: Uint8Array[] = [];
-  const first = new RegistryState(limits);
+  const first = emptyState(limits);
   const hashes: string[] = [];
   const outcomes: string[] = [];
   for (let index = 1; index <= entries; index++) {
@@ -25,7 +25,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   }
 
   test('a second member is in the same state after every single entry, and gave the same results', () => {
-    const second = new RegistryState(limits);
+    const second = emptyState(limits);
     data.forEach((bytes, position) => {
       expect(JSON.stringify(second.apply(position + 1, bytes))).toBe(outcomes[position]);
       expect(hashOf(second)).toBe(hashes[position]);
@@ -34,7 +34,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   });
 
   test('a snapshot at any point and the rest of the log give the same states and results as the whole log', () => {
-    const whole = new RegistryState(limits);
+    const whole = emptyState(limits);
     for (let at = 0; at < entries; at += 1 + log.random.integer(150)) {
       while (whole.appliedIndex < at) whole.apply(whole.appliedIndex + 1, data[whole.appliedIndex] ?? new Uint8Array());
       const restored = throughSnapshot(whole, limits);
@@ -73,7 +73,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   });
 
   test('revisions are dense, lease ids are never given twice, and the lease clock never goes back', () => {
-    const state = new RegistryState(limits);
+    const state = emptyState(limits);
     let revision = 0;
     const leases = new Set<number>();
     data.forEach((bytes, position) => {
@@ -90,7 +90,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   });
 
   test('a capture shows the state at its moment, however the state goes on', () => {
-    const state = new RegistryState(limits);
+    const state = emptyState(limits);
     for (let index = 1; index <= 700; index++) state.apply(index, data[index - 1] ?? new Uint8Array());
     const capture = captureOf(state);
     for (let index = 701; index <= data.length; index++) state.apply(index, data[index - 1] ?? new Uint8Array());
@@ -102,7 +102,7 @@ describe.each(seeds)('with seed %i', (seed) => {
 
 test('states that differ in anything that is remembered have different hashes', () => {
   const log = new RandomLog(99);
-  const state = new RegistryState(limits);
+  const state = emptyState(limits);
   for (let index = 1; index <= 200; index++) state.apply(index, log.next(state));
   const capture = captureOf(state);
   const [instance] = capture.instances;

@@ -11,6 +11,7 @@ import { Elections } from '../../src/registry/locks/elections.ts';
 import { Locks } from '../../src/registry/locks/locks.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { SourceInstances } from '../../src/registry/sources/source-instances.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { checkInvariants } from '../harness/invariants.ts';
 import { captureOf, stateOf } from '../harness/machine-driver.ts';
 import { releasedData } from '../harness/released-data.ts';
@@ -25,7 +26,7 @@ afterEach(() => {
 
 function applyRandomLogs(): void {
   for (let seed = 1; seed <= 10; seed++) {
-    const [log, state] = [new RandomLog(seed), new RegistryState()];
+    const [log, state] = [new RandomLog(seed), emptyState()];
     for (let index = 1; index <= 1_000; index++) state.apply(index, log.next(state));
   }
 }

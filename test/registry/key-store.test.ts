@@ -3,8 +3,8 @@ import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '.
 import type { KeyAmount } from '../../src/model/keys/transactions.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { maxDeletions } from '../../src/registry/keys/deletions.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder } from '../../src/registry/snapshot.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { bytesOf, captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 
 const stamp = { wallMs: 1_800_000_000_000, leaseMs: 0 };
@@ -13,7 +13,7 @@ const set = (key: string, text = 'x', flags = '0') => ({ verb: 'set', key, value
 const tree = (key: string) => ({ key, isPrefix: true });
 
 function founded(featureLevel = 9) {
-  const state = new RegistryState();
+  const state = emptyState();
   state.apply(1, encodeCommand('', { type: 'open-term', term: 1, coldStart: false, featureLevel }, stamp));
   const apply = (operations: KeyOperation[], quota = roomy, id = `r${state.appliedIndex}`) =>
     state.apply(state.appliedIndex + 1, encodeCommand(id, { type: 'transact-keys', operations, quota }, stamp));

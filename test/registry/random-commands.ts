@@ -9,7 +9,7 @@ import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
 import { withoutBoundary } from '../../src/registry/environment-boundary.ts';
 import { latestLevel, runsLevel } from '../../src/registry/levels.ts';
-import type { RegistryState } from '../../src/registry/registry-state.ts';
+import type { ProjectedState } from '../../src/roster/projected-state.ts';
 import { sample } from '../fields/samples.ts';
 import { captureOf, entry } from '../harness/machine-driver.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
@@ -35,7 +35,7 @@ const checkChoices: readonly CheckBody[] = [
 ];
 
 /** Returns the fields of one of two runs, or none. */
-function runAt({ appliedIndex, position }: RegistryState): object {
+function runAt({ appliedIndex, position }: ProjectedState): object {
   if (position.featureLevel < runsLevel || appliedIndex % 3 === 0) return {};
   const [id, step] = [`run-${appliedIndex % 3}`, runSteps[appliedIndex % 7]];
   return step ? { draining: step !== 'cancel', run: { id, step } } : { run: { id, due_in: 30, hold: 5 } };
@@ -51,7 +51,7 @@ function hostedRegistration(): Registration {
 
 /** Each type of command has a relative frequency, and a function that makes such a command. */
 type Generators = {
-  readonly [C in Command as C['type']]: readonly [weight: number, make: (state: RegistryState) => Omit<C, 'type'>];
+  readonly [C in Command as C['type']]: readonly [weight: number, make: (state: ProjectedState) => Omit<C, 'type'>];
 };
 
 /**
@@ -74,7 +74,7 @@ export class RandomLog {
   }
 
   /** Bytes of the next entry. @param state what the proposing leader knows, so that expiries name real leases */
-  next(state: RegistryState): Uint8Array {
+  next(state: ProjectedState): Uint8Array {
     const given = this.#registered && state.catalog.find(this.#registered.name, this.#registered.id)?.leaseId;
     if (given && !this.#leases.includes(given)) this.#leases.push(given);
     const command = this.#command(state);
@@ -92,7 +92,7 @@ export class RandomLog {
     return requestId;
   }
 
-  #sourceChange(state: RegistryState) {
+  #sourceChange(state: ProjectedState) {
     const source = this.random.oneOf(sourceNames);
     const holder = captureOf(state).sources.find(({ name }) => name === source)?.holder;
     const put = () =>
@@ -355,7 +355,7 @@ export class RandomLog {
     return hashOfToken(this.random.oneOf(tokenNames));
   }
 
-  #command(state: RegistryState): Command {
+  #command(state: ProjectedState): Command {
     // The drains of nodes and `expect` need late feature levels, so they come late in the log.
     const step = state.appliedIndex >= 900 ? state.appliedIndex % 10 : null;
     if (step === 0) return { type: 'register', registration: hostedRegistration(), validateDependencies: false };
@@ -370,7 +370,7 @@ export class RandomLog {
     return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;
   }
 
-  #keyOperation(state: RegistryState): KeyOperation {
+  #keyOperation(state: ProjectedState): KeyOperation {
     const key = this.random.oneOf(['a', 'a/1', 'a/2', 'b', 'b/\u{1f511}', 'b/\uffff']);
     const index = this.random.oneOf([0, state.keys.lastChangeOf({ key, isPrefix: false })]);
     const content = { key, value: Buffer.from([this.random.integer(256)]), flags: this.random.oneOf(['0', '7']) };
@@ -397,7 +397,7 @@ export class RandomLog {
   }
 
   /** Few random keys name an instance with checks, so half of the results are for the oldest such instance. */
-  #checkedKey(state: RegistryState) {
+  #checkedKey(state: ProjectedState) {
     const instances = this.#leases.map((leaseId) => state.catalog.byLease(leaseId)?.registration);
     const checked = instances.find((each) => each?.checks?.some(({ id }) => id === 'ttl'));
     return checked && this.random.boolean() ? { name: checked.name, id: checked.id } : this.#key();
@@ -412,7 +412,7 @@ export class RandomLog {
     return { name: this.random.oneOf(names), id: this.random.oneOf(ids) };
   }
 
-  #register(state: RegistryState) {
+  #register(state: ProjectedState) {
     const { random } = this;
     const fresh = this.registration();
     const listed = state.catalog.find(fresh.name, fresh.id);
@@ -435,14 +435,14 @@ export class RandomLog {
     return { status: this.random.oneOf(checkStatuses), output: this.random.oneOf(['', 'HTTP 503', 'a\t"ü"']) };
   }
 
-  #report(state: RegistryState, leaseId: number): CheckReport {
+  #report(state: ProjectedState, leaseId: number): CheckReport {
     const position = this.random.integer(2);
     const current = state.catalog.byLease(leaseId)?.checks?.[position]?.revision ?? 0;
     const revision = this.random.integer(4) === 0 ? Math.max(0, current - 1) : current;
     return { leaseId, position, revision, ...this.#result(), removes: this.random.boolean() };
   }
 
-  #someLeases(state: RegistryState): number[] {
+  #someLeases(state: ProjectedState): number[] {
     // By looking only: what the state has handed out, it treats with more care.
     const listed = this.#leases.filter((id) => state.catalog.byLease(id));
     const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
@@ -453,7 +453,7 @@ export class RandomLog {
     return [...new Set(some)].sort((a, b) => a - b);
   }
 
-  #expiry(state: RegistryState, leaseId: number): ExpiryItem {
+  #expiry(state: ProjectedState, leaseId: number): ExpiryItem {
     const lastHeartbeatIndex =
       state.catalog.byLease(leaseId)?.lastHeartbeatIndex ?? state.bareLeases.get(leaseId)?.renewedIndex ?? 0;
     const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;

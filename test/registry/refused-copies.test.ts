@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { CommandResult } from '../../src/model/machine.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { throughSnapshot } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
@@ -16,7 +16,7 @@ test('a late copy of a refused command of any kind gets the same refusal and cha
   const kinds = new Set<string>();
   for (const seed of [1, 2, 3]) {
     const log = new RandomLog(seed);
-    let state = new RegistryState();
+    let state = emptyState();
     const copies = new Map<number, { readonly bytes: Uint8Array; readonly result: CommandResult }>();
     for (let step = 0; step < 2_000; step++) {
       const bytes = log.next(state);

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { Command, RegistryEvent } from '../../src/model/machine.ts';
 import { eventsOf } from '../../src/registry/catalog/status-runs.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
 import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
@@ -14,13 +14,13 @@ beforeEach(() => {
 
 describe('a new cluster', () => {
   const foundedAt = (wallMs: number) => {
-    const state = new RegistryState();
+    const state = emptyState();
     openTerm(state, 1, wallMs);
     return state;
   };
-  const openTerm = (state: RegistryState, term: number, wallMs: number, coldStart = false) =>
+  const openTerm = (state: ProjectedState, term: number, wallMs: number, coldStart = false) =>
     state.apply(state.appliedIndex + 1, entry('', { type: 'open-term', term, coldStart }, { wallMs, leaseMs: 0 }));
-  const register = (state: RegistryState, id: string) => {
+  const register = (state: ProjectedState, id: string) => {
     const command: Command = { type: 'register', registration: registration('web', id), validateDependencies: false };
     const { result } = state.apply(state.appliedIndex + 1, entry(id, command, { wallMs: 5, leaseMs: 0 }));
     return result.type === 'registered' ? result.result : null;

@@ -11,8 +11,8 @@ import { inOneGo } from '../../src/base/slices.ts';
 import type { InstanceFilter } from '../../src/model/service.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { columnsLevel, levelOf } from '../../src/registry/levels.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { encodeCapture, RegistryCapture } from '../../src/registry/snapshot.ts';
+import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import {
@@ -37,10 +37,10 @@ const withFormat = (capture: RegistryCapture, format: number) => ({
   ...capture,
   header: { ...capture.header, format },
 });
-const columnsOf = (state: RegistryState) => bytesOf(withFormat(captureOf(state), columnsLevel));
+const columnsOf = (state: ProjectedState) => bytesOf(withFormat(captureOf(state), columnsLevel));
 
 /** Asks for each value of each listed instance. */
-function filtersFor({ catalog }: RegistryState): InstanceFilter[] {
+function filtersFor({ catalog }: ProjectedState): InstanceFilter[] {
   const ofInstances = [...catalog.all()].flatMap(({ status, registration }): InstanceFilter[] => {
     const { name, id, version, interfaces, metadata, source } = registration;
     return [
@@ -54,7 +54,7 @@ function filtersFor({ catalog }: RegistryState): InstanceFilter[] {
   return [{}, { status: 'serving' }, { leader: true }, ...ofInstances];
 }
 
-function answersOf({ catalog, storedBytes }: RegistryState, filters: readonly InstanceFilter[]): unknown {
+function answersOf({ catalog, storedBytes }: ProjectedState, filters: readonly InstanceFilter[]): unknown {
   return plain([
     storedBytes,
     catalog.nodes(),
@@ -71,7 +71,7 @@ describe.each([
   ['0.6.0', 13, commitOfLevelThirteen],
 ])('compared with %s at the feature level %i', (_, releasedLevel, commit) => {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
-  let released: { RegistryState: typeof RegistryState; encodeCapture: typeof encodeCapture };
+  let released: { RegistryState: new () => ProjectedState; encodeCapture: typeof encodeCapture };
 
   beforeAll(async () => {
     await checkOut(commit, directory);
@@ -90,8 +90,8 @@ describe.each([
   );
 
   function compare(log: RandomLog, entries: number): void {
-    const [truth, steady] = [new released.RegistryState(), new RegistryState()];
-    let restarted = new RegistryState();
+    const [truth, steady] = [new released.RegistryState(), emptyState()];
+    let restarted = emptyState();
     let restarts = 0;
     for (let index = 1; index <= entries; index++) {
       const bytes = atLevel(releasedLevel, log.next(steady));

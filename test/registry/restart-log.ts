@@ -1,18 +1,18 @@
 import type { Command } from '../../src/model/machine.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import type { RegistryState } from '../../src/registry/registry-state.ts';
+import type { ProjectedState } from '../../src/roster/projected-state.ts';
 import { entry, registration } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 /** A random log that also has many routine instances with shared profiles, many cold starts, and large batches of heartbeats. */
 export class RestartLog extends RandomLog {
-  override next(state: RegistryState): Uint8Array {
+  override next(state: ProjectedState): Uint8Array {
     const command = state.appliedIndex < 2 ? null : this.#further(state);
     const { wallMs, leaseMs } = state.position;
     return command ? entry('', command, { wallMs: wallMs + 7, leaseMs: leaseMs + 7 }) : super.next(state);
   }
 
-  #further({ appliedIndex, catalog, position: { term } }: RegistryState): Command | null {
+  #further({ appliedIndex, catalog, position: { term } }: ProjectedState): Command | null {
     if (appliedIndex === 2) return { type: 'raise-level', featureLevel: latestLevel };
     const { random } = this;
     const [name, id] = [`plain-${random.integer(3)}`, `i${random.integer(20)}`];

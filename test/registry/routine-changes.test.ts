@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { StatusRun } from '../../src/registry/catalog/status-runs.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { RoutineChanges } from '../../src/registry/routine-changes.ts';
+import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
 import { bytesOf, captureOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import { RestartLog } from './restart-log.ts';
@@ -11,7 +11,7 @@ const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
 /** If this test fails after you have added a consumer of events to the state machine, `RoutineChanges` must tell it too. */
 test.each(seeds)('routine changes have the same effect as the ordinary path (seed %i)', (seed) => {
   const log = new RestartLog(seed);
-  const [ordinary, routine] = [new RegistryState(), new RegistryState()];
+  const [ordinary, routine] = [emptyState(), emptyState()];
   const inRuns = vi.spyOn(StatusRun.prototype, 'add');
   onTestFinished(() => inRuns.mockRestore());
   const withoutShortCut = <T>(work: () => T): T => {
@@ -22,7 +22,7 @@ test.each(seeds)('routine changes have the same effect as the ordinary path (see
     for (const spy of spies) spy.mockRestore();
     return result;
   };
-  const viewOf = (state: RegistryState) => [
+  const viewOf = (state: ProjectedState) => [
     bytesOf(captureOf(state)).toString(),
     state.catalog.counts(),
     state.catalog.nodes(),

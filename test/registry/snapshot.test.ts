@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 import { slicesOfSlow } from '../base/pauses.ts';
 import {
   bytesOf,
@@ -17,7 +17,7 @@ import {
 } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
-function someState(): RegistryState {
+function someState(): ProjectedState {
   const log = new RandomLog(5);
   const machine = new MachineDriver();
   machine.apply({ type: 'raise-level', featureLevel: latestLevel }, '');
@@ -43,7 +43,7 @@ describe('a snapshot', () => {
   });
 
   test('of an empty state comes back', () => {
-    const empty = new RegistryState();
+    const empty = emptyState();
     expect(hashOf(stateOf(decodeCapture(bytesOf(captureOf(empty)))))).toBe(hashOf(empty));
   });
 
@@ -77,7 +77,7 @@ describe('a snapshot', () => {
     for (let i = 0; i < 1_200; i++) machine.register('svc', `i-${i}`);
     const decoder = new CaptureDecoder();
     expect(slicesOfSlow(decoder.pushing(bytesOf(captureOf(machine.state))))).toBeGreaterThanOrEqual(12);
-    const restoring = RegistryState.restoring(decoder.finish());
+    const restoring = restoringState(decoder.finish());
     let pauses = 0;
     let step = restoring.next();
     for (; !step.done; step = restoring.next()) pauses++;
@@ -93,7 +93,7 @@ describe('a snapshot', () => {
     const added = vi.spyOn(Catalog.prototype, 'add');
     onTestFinished(() => added.mockRestore());
     const addedInSlices: number[] = [];
-    slicesOfSlow(RegistryState.restoring(captureOf(machine.state)), () => {
+    slicesOfSlow(restoringState(captureOf(machine.state)), () => {
       addedInSlices.push(added.mock.calls.length);
       added.mockClear();
     });

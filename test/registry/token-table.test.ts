@@ -2,24 +2,24 @@ import { expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { TokenCommand } from '../../src/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { maxTokens, TokenTable } from '../../src/registry/token-table.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 
 const hashOf = (i: number) => String(i).padStart(64, '0');
 const create = (i: number) =>
   ({ type: 'create-token', name: `t-${i}`, hash: hashOf(i), write: ['a-*'], admin: false, validMs: 5_000 }) as const;
 
-const snapshotOf = (state: RegistryState) => Buffer.concat([...encodeCapture(inOneGo(state.capturing()))]);
+const snapshotOf = (state: ProjectedState) => Buffer.concat([...encodeCapture(inOneGo(state.capturing()))]);
 
-function restored(bytes: Buffer): RegistryState {
+function restored(bytes: Buffer): ProjectedState {
   const decoder = new CaptureDecoder();
   decoder.push(bytes);
-  return inOneGo(RegistryState.restoring(decoder.finish()));
+  return inOneGo(restoringState(decoder.finish()));
 }
 
 test('a snapshot has the tokens, their last use, their changes and the results of their requests', () => {
-  const state = new RegistryState();
+  const state = emptyState();
   expect(snapshotOf(state).toString()).not.toContain('token');
   const commands: TokenCommand[] = [
     create(1),

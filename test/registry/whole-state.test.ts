@@ -8,8 +8,8 @@ import { inOneGo, slice } from '../../src/base/slices.ts';
 import { commandTypes } from '../../src/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { rostersLevel } from '../../src/registry/levels.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
+import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
 import { bytesOf, captureOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
 import { contentsOf } from './private-state.ts';
 import { RandomLog } from './random-commands.ts';
@@ -56,7 +56,7 @@ const skipped = new Set([
   'RegistryState.#fingerprint',
   'RegistryState.#pastRosters',
   'CommandExecutor.#catalog',
-  'CommandExecutor.rosters',
+  'CommandExecutor.projection',
   'Copies.#catalogs',
   'Elections.#catalog',
   // The order of these containers depends on their past. `locks/elections.test.ts` shows that a snapshot keeps them.
@@ -67,7 +67,7 @@ const skipped = new Set([
 
 const unordered = new Set(['ClaimTable.#queues', 'SessionTable.#byInstance', 'SortedEntries.#keysBySession']);
 
-function stateIn(state: RegistryState) {
+function stateIn(state: ProjectedState) {
   const { instances, tombstones, departures, requests, rosters } = captureOf(state);
   const fingerprint = state.fingerprintAt(state.appliedIndex);
   const locks = state.claims.page({}, 100);
@@ -92,7 +92,7 @@ test.each([1, 2])(
   'a snapshot keeps the whole state (src/registry/snapshot.ts, src/registry/registry-state.ts), with seed %i',
   (seed) => {
     const log = new RandomLog(seed);
-    const state = new RegistryState();
+    const state = emptyState();
     let empty = sectionNames;
     for (let index = 1; index <= 1_000; index++) {
       state.apply(index, log.next(state));
@@ -107,7 +107,7 @@ test.each([1, 2])(
 
 test('a capture has no part of the entries that are applied while it pauses (src/registry/registry-state.ts)', () => {
   const log = new RandomLog(1);
-  const state = new RegistryState();
+  const state = emptyState();
   const applyUntil = (last: number) => {
     while (state.appliedIndex < last) state.apply(state.appliedIndex + 1, log.next(state));
   };
@@ -128,13 +128,13 @@ test('the random log changes the state with every type of command (test/registry
     ...skipped,
     ...changedByEveryEntry.flatMap((name) => [`RegistryState.${name}`, `CommandExecutor.${name}`]),
   ]);
-  const textOf = (state: RegistryState) => JSON.stringify([contentsOf(state, ignored), captureOf(state).instances]);
+  const textOf = (state: ProjectedState) => JSON.stringify([contentsOf(state, ignored), captureOf(state).instances]);
   // The first of these types has nothing but its stamp, and the second changes only the rosters.
   const withoutEffect = new Set<string>(
     commandTypes.filter((type) => type !== 'advance-clock' && type !== 'align-rosters'),
   );
   const log = new RandomLog(1);
-  const state = new RegistryState();
+  const state = emptyState();
   for (let index = 1; index <= 1_000; index++) {
     const entry = decodeCommand(log.next(state));
     const before = withoutEffect.has(entry.command.type) && textOf(state);
@@ -146,7 +146,7 @@ test('the random log changes the state with every type of command (test/registry
 
 test('the lines of a snapshot keep the order of their keys, on which the state hash depends', () => {
   const log = new RandomLog(1);
-  const state = new RegistryState();
+  const state = emptyState();
   for (let index = 1; index <= 1_000; index++) state.apply(index, log.next(state));
   const plain = { type: 'create-token', name: 'plain', hash: 'a', write: [], admin: false, validMs: null } as const;
   state.apply(1_001, encodeCommand('plain', plain, { wallMs: state.position.wallMs, leaseMs: state.position.leaseMs }));

@@ -1,5 +1,6 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../src/base/slices.ts';
+import { RegistryState } from '../../src/registry/registry-state.ts';
 import { RosterTable } from '../../src/roster/roster-table.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf, throughSnapshot } from '../harness/machine-driver.ts';
@@ -23,6 +24,13 @@ function loadWith(start: string, rewrite: (line: Record<string, unknown>) => unk
   return stateOf(decodeCapture(Buffer.from(lines.join('\n'))));
 }
 
+test('a state cannot be built or restored without a projection, so it cannot lose the rosters', () => {
+  // @ts-expect-error The projection is missing.
+  expect(() => new RegistryState()).toThrow(TypeError);
+  // @ts-expect-error The projection is missing.
+  expect(() => inOneGo(RegistryState.restoring(captureOf(stage.state)))).toThrow(TypeError);
+});
+
 const ofWeb = '{"service":"web"';
 const listed = { id: 'a', version: '1.0.0', fate: 'unhealthy', atMs: 0, revision: 0 };
 
@@ -37,6 +45,7 @@ test.each([
   { relapses: [{}] },
   { last: {} },
   'no JSON',
+  'null',
 ])('a stored roster with %o begins again from the catalog, and the others stay', (damage) => {
   onTestFinished(tolerateGuardedErrors());
   const state = loadWith(ofWeb, (line) => (typeof damage === 'string' ? damage : { ...line, ...damage }));

@@ -10,7 +10,7 @@ import type { Command, Instance, RegistryEvent } from '../../src/model/machine.t
 import type { ServedOptions } from '../../src/model/service.ts';
 import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { type Host, Hosts } from './hosts.ts';
 import { DrainClients } from './locks/drain-clients.ts';
 import { memberCalls } from './locks/member-calls.ts';
@@ -49,7 +49,7 @@ export class DrainsRun {
   readonly #hosts: Host[];
   readonly #log: CommittedLog;
   /** The state after the entries that have been checked. */
-  readonly #state = new RegistryState();
+  readonly #state = emptyState();
   readonly #clients: DrainClients;
   /** Each call has an actor of its own. These maps have the error that the actor got, and the entry that it caused. */
   readonly #refusals = new Map<string, string>();

@@ -1,8 +1,8 @@
 import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry } from '../../src/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';
 
 /** A service's instances from `revision` on. */
@@ -50,7 +50,7 @@ const captureEvery = 64;
  * what members and clients are held against.
  */
 export class Journal {
-  readonly state = new RegistryState();
+  readonly state = emptyState();
   readonly #entries: Entry[] = [];
   /** `#captures[i]` is the state after `i * captureEvery` entries. */
   readonly #captures: RegistryCapture[] = [];
@@ -156,7 +156,7 @@ export class Journal {
     if (index === this.#entries.length) return hashOf(this.state);
     const captured = Math.floor(index / captureEvery);
     const capture = this.#captures[captured] ?? this.#captures.at(-1);
-    const state = capture ? stateOf(capture) : new RegistryState();
+    const state = capture ? stateOf(capture) : emptyState();
     for (const entry of this.#entries.slice(state.appliedIndex, index)) state.apply(entry.index, entry.data);
     return hashOf(state);
   }

@@ -12,7 +12,7 @@ import { isOmitted } from '../../src/history/omitted-events.ts';
 import type { Member } from '../../src/member/member.ts';
 import type { RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry } from '../../src/raft/types.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { emptyState } from '../../src/roster/projected-state.ts';
 import { HistoryDisk } from './history-disk.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
@@ -163,7 +163,7 @@ export class MassRestartRun {
   /** Returns the events of the entries that all members have applied. */
   #eventsOfLog(): RegistryEvent[] {
     const applied = Math.min(...this.#hosts.map(({ member }) => member?.status().appliedIndex ?? 0));
-    const state = new RegistryState();
+    const state = emptyState();
     const events: RegistryEvent[] = [];
     for (let index = 1; index <= applied; index++) {
       const { kind, data } = this.#log.get(index) as Entry;

@@ -2,7 +2,7 @@ import type { ReportGuard } from '../../base/report-guard.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { Command } from '../../model/machine.ts';
 import type { NodeId, RaftCore, RaftStanding } from '../../raft/types.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { ProjectedState } from '../../roster/projected-state.ts';
 import type { PeerMessage } from '../../transport/transport.ts';
 import type { MemberFacilities } from './facilities.ts';
 import type { MemberSettings } from './settings.ts';
@@ -16,7 +16,7 @@ export interface MemberContext {
   /** Catches the errors of the parts that only feed reports. The state has a guard of its own. */
   readonly guard: ReportGuard;
   /** The registry's state. Do not keep a reference to it, because a snapshot from the leader replaces the object. */
-  state: RegistryState;
+  state: ProjectedState;
   /** The member's Raft role, term, leader and membership as of the last call of `noticeStanding`. */
   standing: RaftStanding;
   /** When this member became the leader, by the wall clock; `null` if it is not the leader. */
@@ -29,7 +29,7 @@ export interface MemberContext {
    * Waits until no log entry is half applied, and returns the state.
    * @throws RegistryError if this member stops in the middle of an entry
    */
-  wholeState(): Promise<RegistryState>;
+  wholeState(): Promise<ProjectedState>;
   /**
    * Sends a message to a member. A leader may also send a message to itself.
    * @returns false only if the message can never arrive

@@ -11,8 +11,8 @@ import { standsForNodes } from '../../model/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { parseExpectation } from '../../model/validation/expectation-request.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
 import { maxExpectedPlaces } from '../../roster/next.ts';
+import type { ProjectedState } from '../../roster/projected-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';
@@ -46,7 +46,7 @@ function checkRight({ name, environment }: ExpectCommand, { environments, onNode
 }
 
 /** A mistyped name or a forgotten environment would raise a new alarm, and leave the intended one as it is. */
-function checkService({ name, environment }: ExpectCommand, state: RegistryState): void {
+function checkService({ name, environment }: ExpectCommand, state: ProjectedState): void {
   if (standsForNodes(name)) {
     const message = `${name} stands for the nodes, which have no expected number. See "chora-manifest nodes --help" to remove a node.`;
     throw new RegistryError('validation_error', message, { field: 'name' });
@@ -68,18 +68,18 @@ function checkService({ name, environment }: ExpectCommand, state: RegistryState
 }
 
 /** A retired service stays known through its event, so that a caller can repeat or undo the retirement. */
-function knownEnvironmentsOf(name: string, state: RegistryState): ReadonlySet<Environment> {
+function knownEnvironmentsOf(name: string, state: ProjectedState): ReadonlySet<Environment> {
   const stated = state.clusterEvents().filter(({ service }) => service === name);
   return new Set([...state.rosters.of(name), ...stated].flatMap(({ environment }) => environment ?? []));
 }
 
-function similarNameTo(name: string, { catalog, rosters }: RegistryState): string | null {
+function similarNameTo(name: string, { catalog, rosters }: ProjectedState): string | null {
   if (catalog.services > maxComparedNames) return null;
   const names = [...Array.from(catalog.allServices(), (service) => service.name), ...rosters.unsettledServices()];
   return nearestName(name, names.filter((each) => each !== name).slice(0, maxComparedNames));
 }
 
-function checkCount({ name, count }: ExpectCommand, { catalog }: RegistryState): void {
+function checkCount({ name, count }: ExpectCommand, { catalog }: ProjectedState): void {
   const greatest = (catalog.service(name)?.size ?? 0) + maxExpectedPlaces;
   if (count <= greatest) return;
   const message = `count can be at most ${greatest}, which is ${maxExpectedPlaces} more than the registered instances of ${name}. Check the number, or start instances first.`;

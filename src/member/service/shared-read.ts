@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { isExpectation } from '../../model/causes/cluster-events.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { ProjectedState } from '../../roster/projected-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 export interface Made<T> {
@@ -24,7 +24,7 @@ export class SharedRead<T> {
    */
   constructor(
     context: MemberContext,
-    making: (state: RegistryState) => Sliced<Made<T>>,
+    making: (state: ProjectedState) => Sliced<Made<T>>,
     maxAgeMs = Number.POSITIVE_INFINITY,
   ) {
     const { scheduler } = context;

@@ -9,6 +9,7 @@ import { readOptions } from '../../../src/config/options.ts';
 import { Member } from '../../../src/member/member.ts';
 import type { Probes } from '../../../src/model/checks/probes.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import type { ProjectedState } from '../../../src/roster/projected-state.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { type MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
@@ -79,7 +80,7 @@ export class ServedMember {
   readonly #sockets: MemorySocket[] = [];
   readonly #inspect = RegistryState.inspect;
   #running: { readonly member: Member; readonly rest: FastifyInstance } | undefined;
-  #state: RegistryState | undefined;
+  #state: ProjectedState | undefined;
   #weakState: WeakRef<object> | undefined;
   #member: WeakRef<object> | undefined;
 
@@ -95,14 +96,14 @@ export class ServedMember {
   }
 
   /** The member's own state machine. It stays available after `stop`. */
-  get state(): RegistryState {
+  get state(): ProjectedState {
     if (!this.#state) throw new Error('The member has applied no entry.');
     return this.#state;
   }
 
   async start(files: MemoryFiles): Promise<void> {
     RegistryState.inspect = (state, executor, after) => {
-      if (after === 'entry') this.#state = state;
+      if (after === 'entry') this.#state = state as ProjectedState;
       this.#inspect?.(state, executor, after);
     };
     const clock = this.#clock;

@@ -9,8 +9,8 @@ import { encodeBackup } from '../../../src/member/backup/backup.ts';
 import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-room.ts';
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { membership } from '../../storage/samples.ts';
@@ -18,7 +18,7 @@ import { HandClock } from '../hand-clock.ts';
 
 const hourMs = 3_600_000;
 const origin = { clusterId: 'test', clusterIdentity: 'aaaaaaaa0000' };
-const backUp = () => encodeBackup(new RegistryState(), processScheduler, membership, origin);
+const backUp = () => encodeBackup(emptyState(), processScheduler, membership, origin);
 
 let backupDir = '';
 let clock: HandClock;
@@ -57,7 +57,7 @@ test('a backup that could not be restored replaces no good one', async () => {
   const schedule = newSchedule(undefined, 1);
   await checkHourly(schedule, 1);
   const good = files();
-  const capture = captureOf(new RegistryState());
+  const capture = captureOf(emptyState());
   const tombstones = [{ name: 'web', id: 'a', leaseId: -1, cause: 'expired', atWallMs: 0, atLeaseMs: 0 }] as const;
   const parts = encodeSnapshotFile(
     { index: 0, term: 0, membership },

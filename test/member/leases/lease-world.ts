@@ -5,7 +5,7 @@ import type { Command, Stamp } from '../../../src/model/machine.ts';
 import type { Metadata, Ttl } from '../../../src/model/records.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { testContext } from '../test-context.ts';
 
@@ -19,7 +19,7 @@ const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], 
  * as a member stamps them; the log takes them at once and applies them when it `commits`.
  */
 export class LeaseWorld {
-  readonly state = new RegistryState();
+  readonly state = emptyState();
   /** Commands of the leader, in the order of the log. */
   readonly proposed: Command[] = [];
   keeper: LeaseKeeper;

@@ -6,7 +6,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import type { Entry, ProposalRefusal, Role } from '../../../src/raft/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import type { ForwardedCommand } from '../../../src/transport/transport.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { testContext, testReports } from '../test-context.ts';
@@ -33,7 +33,7 @@ class Core {
   log: Entry[] = [];
   blocks = 0;
   readonly reports = { ...testReports() };
-  readonly state = new RegistryState();
+  readonly state = emptyState();
   nowMs = 0;
   readonly rejected: [to: string, requestIds: readonly string[]][] = [];
   readonly context = testContext({

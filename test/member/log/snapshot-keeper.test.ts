@@ -3,8 +3,8 @@ import { checksum } from '../../../src/codec/checksum.ts';
 import { SnapshotKeeper } from '../../../src/member/log/snapshot-keeper.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import { Raft } from '../../../src/raft/raft.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
 import { captureOf, MachineDriver } from '../../harness/machine-driver.ts';
@@ -17,7 +17,7 @@ const voters = initialMembership(['a', 'b', 'c']);
 
 /** A chunk of the snapshot of an empty registry. */
 function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): SnapshotChunk {
-  const capture = captureOf(new RegistryState());
+  const capture = captureOf(emptyState());
   const whole = Buffer.concat([...encodeCapture({ ...capture, header: { ...capture.header, appliedIndex: index } })]);
   const chunkBytes = Math.ceil(whole.length / chunkCount);
   const data = whole.subarray(chunkIndex * chunkBytes, (chunkIndex + 1) * chunkBytes);

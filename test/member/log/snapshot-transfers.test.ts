@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { checksum } from '../../../src/codec/checksum.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
@@ -198,7 +198,7 @@ test('a read that waits for a snapshot is answered when the snapshot is restored
   expect(total).toBe(20);
 });
 
-const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(captureOf(new RegistryState()));
+const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(captureOf(emptyState()));
 
 test.each([
   ['no header', Buffer.from('nonsense\n')],

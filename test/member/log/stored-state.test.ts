@@ -9,7 +9,7 @@ import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { StoredState } from '../../../src/member/log/stored-state.ts';
 import { nextStep } from '../../../src/model/advice/next-step.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
-import type { RegistryState } from '../../../src/registry/registry-state.ts';
+import type { ProjectedState } from '../../../src/roster/projected-state.ts';
 import { serveDns } from '../../api/dns/dns-member.ts';
 import { envoyNode, grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { HandClock } from '../hand-clock.ts';
@@ -200,7 +200,7 @@ test.each([
     settings: { maxDiskAgeMs: hourMs },
     facilities: { clock },
     raft: { status: () => ({ commitIndex: 5 }) as RaftStatus },
-    state: { appliedIndex, position: { term, wallMs: clock.wallMs() } } as RegistryState,
+    state: { appliedIndex, position: { term, wallMs: clock.wallMs() } } as ProjectedState,
   });
   const stored = new StoredState(context, { isServing: true, findings: [] });
   clock.pause(5_000);

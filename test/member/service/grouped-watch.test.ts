@@ -12,14 +12,14 @@ import type { GroupedWatchQuery, StreamedEvent } from '../../../src/model/querie
 import type { InstanceFilter, WatchOptions } from '../../../src/model/service.ts';
 import { parseRegistration } from '../../../src/model/validation/validation.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 import { startGrpc, startInFront, startInside } from '../../api/servers.ts';
 import { testContext } from '../test-context.ts';
 
 /** Two services with four instances each, and the watches of their member. */
 function fleet() {
-  const state = new RegistryState();
+  const state = emptyState();
   const context = testContext({ state });
   const hub = new WatchHub(new History(state.position, context.scheduler), context.scheduler);
   const watching = new Watching(context, { ready: async () => {} }, hub);

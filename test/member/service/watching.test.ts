@@ -16,7 +16,7 @@ import type { WatchEvent } from '../../../src/model/records.ts';
 import type { ServedOptions, WatchQuery } from '../../../src/model/service.ts';
 import { parseRegistration } from '../../../src/model/validation/validation.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState, type ProjectedState } from '../../../src/roster/projected-state.ts';
 import { isKept } from '../../garbage.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { instancesOf } from '../../registry/instances.ts';
@@ -29,14 +29,14 @@ const turns = async (count = 5) => {
 };
 
 let clock: HandClock;
-let state: RegistryState;
+let state: ProjectedState;
 let scheduler: Scheduler;
 let hub: WatchHub;
 let watching: Watching;
 
 function begin(limits: Partial<HistoryLimits> = {}, archive?: EventArchive): void {
   clock = new HandClock();
-  state = new RegistryState();
+  state = emptyState();
   const context = testContext({ state, facilities: { clock, random: { integer: () => 0, hex: () => '' } } });
   scheduler = context.scheduler;
   hub = new WatchHub(new History(state.position, scheduler, limits, archive), scheduler);

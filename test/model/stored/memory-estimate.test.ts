@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Metadata, Registration } from '../../../src/model/records.ts';
 import { memoryOf, registrationFromJson } from '../../../src/model/stored/logged-registration.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { heapUsed } from '../../garbage.ts';
 import { captureOf, MachineDriver, registration, stateOf } from '../../harness/machine-driver.ts';
 
@@ -55,7 +55,7 @@ const ofLength = (count: number, first: number) => Array.from({ length: count },
 /** Measures a state with 10 MB of these registrations. */
 function heapPerEstimate(registrationOf: (i: number) => Registration): number {
   const before = heapUsed();
-  const state = new RegistryState();
+  const state = emptyState();
   for (let i = 1; state.catalog.memoryBytes < 10_000_000; i++) {
     const command = { type: 'register', registration: registrationOf(i), validateDependencies: false } as const;
     state.apply(i, encodeCommand('', command, { wallMs: 0, leaseMs: 0 }));

@@ -280,8 +280,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'A cold start parses every registration',
     file: 'src/registry/command-executor.ts',
-    search: 'this.rosters.take(event, header);',
-    replacement: 'this.rosters.take(event);',
+    search: 'this.projection.take(event, header);',
+    replacement: 'this.projection.take(event, event);',
     caughtBy: [{ test: 'test/registry/catalog/columns.test.ts', named: 'parse no registration' }],
   },
   {

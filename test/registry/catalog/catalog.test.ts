@@ -8,7 +8,7 @@ import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { IdOrder } from '../../../src/registry/catalog/id-order.ts';
 import { ListedService } from '../../../src/registry/catalog/listed-service.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { pauseEvery } from '../../base/pauses.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { registration } from '../../harness/machine-driver.ts';
@@ -706,7 +706,7 @@ describe('a catalog', () => {
 
   test('counts by increments what a recount counts, through every kind of command', () => {
     const log = new RandomLog(21);
-    const state = new RegistryState();
+    const state = emptyState();
     for (let index = 1; index <= 2_000; index++) {
       state.apply(index, log.next(state));
       expect(state.catalog.counts()).toEqual(new NaiveCatalog([...state.catalog.all()]).counts());

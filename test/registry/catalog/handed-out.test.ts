@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Instance } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { captureOf, instancesIn } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { instancesOf, listed } from '../instances.ts';
@@ -62,7 +62,7 @@ describe('an instance that is renewed', () => {
 test.each([1, 2, 3, 4, 5])('whatever left a state never changes, however the state goes on (seed %i)', (seed) => {
   const log = new RandomLog(seed);
   const random = new SeededRandom(seed);
-  const state = new RegistryState();
+  const state = emptyState();
   const given: { readonly instance: Instance; readonly text: string }[] = [];
   const keep = (instances: Iterable<Instance | null | undefined>) => {
     for (const instance of instances) if (instance) given.push({ instance, text: JSON.stringify(instance) });

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { maxClaims, maxClaimsPerLock } from '../../../src/model/locks/locks.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { bytesOf, captureOf, decodeCapture, entry, MachineDriver, stateOf } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';
@@ -137,7 +137,7 @@ test('claims and sessions have no effect below their feature level', () => {
   old.apply(claimCommand('a'));
   old.apply({ type: 'create-session', session: sessionRequest('s1'), maxBytes: 1e6 });
   expect(old.state.bareLeases.size).toBe(0);
-  const restored = new RegistryState();
+  const restored = emptyState();
   restored.skip(1);
   restored.apply(2, entry('', { type: 'open-term', term: 1, coldStart: true, featureLevel: 8 }, old));
   expect(restored.isGrantingPaused).toBe(false);

@@ -5,7 +5,7 @@ import { concerns, toChangeEvent } from '../../../src/history/watching.ts';
 import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
 import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
 import type { Registration } from '../../../src/model/records.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { captureOf, hashOf, stateOf, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 import { Candidates } from './candidates.ts';
@@ -284,8 +284,8 @@ test.each([1, 2, 3])(
   'a group never has two leaders, tokens grow, and a snapshot changes no election, with seed %i',
   (seed) => {
     const log = new RandomLog(seed);
-    const state = new RegistryState();
-    let copy = new RegistryState();
+    const state = emptyState();
+    let copy = emptyState();
     const leaders = new Map<number, Instance>();
     const groupOf = ({ registration: { name, metadata } }: Instance) =>
       `${name} ${metadata.environment ?? (state.position.featureLevel >= 10 ? 'production' : '')}`;

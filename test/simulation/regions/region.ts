@@ -2,7 +2,7 @@ import { inOneGo } from '../../../src/base/slices.ts';
 import { numbersOfRestore } from '../../../src/member/backup/backup-files.ts';
 import type { Command, RegistryEvent } from '../../../src/model/machine.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../../src/roster/projected-state.ts';
 import { Disturbances } from '../disturbances.ts';
 import { captureIn, type Host, Hosts } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';
@@ -20,7 +20,7 @@ export class Region {
   readonly #ids: readonly string[];
   readonly #disturbances: Disturbances;
   #log: CommittedLog;
-  #state = new RegistryState();
+  #state = emptyState();
   /** While this is true, no member restarts after a crash. */
   #isHeldDown = false;
 
@@ -38,7 +38,7 @@ export class Region {
   }
 
   /** The state after all entries that `newEvents` has seen. No member is ahead of it. */
-  get state(): RegistryState {
+  get state(): ProjectedState {
     return this.#state;
   }
 
@@ -75,7 +75,7 @@ export class Region {
     this.stop();
     for (const { disk } of this.hosts) disk.replace(new Map());
     this.#log = new CommittedLog(this.hosts);
-    this.#state = new RegistryState();
+    this.#state = emptyState();
   }
 
   /** Works like `loseData`, but the new cluster begins with the backup. */
@@ -92,6 +92,6 @@ export class Region {
     const capture = await captureIn(backup);
     const header = { ...capture.header, ...numbersOfRestore(capture.header, restoredAtMs) };
     this.#log = new CommittedLog(this.hosts, header.appliedIndex);
-    this.#state = inOneGo(RegistryState.restoring({ ...capture, header }));
+    this.#state = inOneGo(restoringState({ ...capture, header }));
   }
 }

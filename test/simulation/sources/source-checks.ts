@@ -3,7 +3,7 @@ import { isRenewal } from '../../../src/model/sources/source-commands.ts';
 import type { SourceRecord, SourceTimes } from '../../../src/model/sources/sources.ts';
 import type { Entry } from '../../../src/raft/types.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
-import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { emptyState } from '../../../src/roster/projected-state.ts';
 import { checkTraffic } from '../traffic-checks.ts';
 import type { SimulatedWorld } from '../world.ts';
 import { generationOf, type Origin, sourceName, sourceTimes } from './origin.ts';
@@ -28,7 +28,7 @@ export class SourceChecks {
   };
   readonly #world: SimulatedWorld;
   readonly #origin: Origin;
-  readonly #state = new RegistryState();
+  readonly #state = emptyState();
   /** The instances of the source by their ids, as the events show them. */
   readonly #listed = new Map<string, Instance>();
   /** A holder has removed these ids, so the origin no longer has them. */
