@@ -1,6 +1,6 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { openFilesLimit } from '../api/admission/connection-limit.ts';
+import { openFilesLimit } from '../base/runtime/open-files.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
 import { textHeaders } from '../consul/agent-api.ts';

@@ -1,13 +1,14 @@
 import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../base/eventually.ts';
 import { processScheduler } from '../base/runtime/scheduler.ts';
+import { environmentsOf } from '../model/access/write-rights.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions, Source } from '../model/service.ts';
 import { isWriteRight } from './access/access.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
 import { nodeLimitFor, parseIdempotencyKey, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
-import { environmentsOf, nameIn } from './access/grants.ts';
+import { nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
 import { visibilityOf } from './access/token-visibility.ts';
 import { memoryOfBody } from './admission/body-memory.ts';

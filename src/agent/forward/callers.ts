@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
-import type { HostCheck } from '../../api/access/host-check.ts';
+import type { HostCheck } from '../../listeners/host-check.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RequestKind } from './request-kinds.ts';
 

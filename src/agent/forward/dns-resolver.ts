@@ -1,10 +1,9 @@
-import { dnsQueryPath, onlyPassingHeader } from '../../api/access/agent-protocol.ts';
-import { parseName } from '../../api/dns/names.ts';
-import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../api/dns/packets.ts';
-import { reversedAddress } from '../../api/dns/reverse.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
+import { dnsQueryPath, onlyPassingHeader } from '../../listeners/agent-protocol.ts';
+import { parseName, reversedAddress } from '../../listeners/dns-names.ts';
+import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../listeners/dns-packets.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig, DnsConfig } from '../config/agent-config.ts';

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
-import { forwardingNodeHeader, lentTokenHeader } from '../../api/access/agent-protocol.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { forwardingNodeHeader, lentTokenHeader } from '../../listeners/agent-protocol.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';

@@ -4,11 +4,11 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, ty
 import { Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type Duplex, duplexPair, pipeline } from 'node:stream';
-import { remoteCallerMark } from '../../api/access/agent-protocol.ts';
-import { HostCheck } from '../../api/access/host-check.ts';
-import { closeConnectionAfter, trustIntermediates } from '../../api/admission/node-internals.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
+import { remoteCallerMark } from '../../listeners/agent-protocol.ts';
+import { HostCheck } from '../../listeners/host-check.ts';
+import { closeConnectionAfter, trustIntermediates } from '../../listeners/node-internals.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';

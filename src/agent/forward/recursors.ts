@@ -1,8 +1,8 @@
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
-import { responseCodes } from '../../api/dns/packets.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { responseCodes } from '../../listeners/dns-packets.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
 import { framed, isResponse, messagesIn, responseCodeOf } from './dns-messages.ts';
 

@@ -1,5 +1,5 @@
-import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
 import type { ClientPartition } from '../../model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';

@@ -1,7 +1,7 @@
 /** Splits an answer into the parts that stand for instances, so that parts of two answers can be joined. */
 
 import dnsPacket from 'dns-packet';
-import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { endpointOf, endpointsOf } from '../../model/endpoints.ts';
 import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';

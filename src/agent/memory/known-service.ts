@@ -4,11 +4,11 @@
  */
 
 import querystring from 'node:querystring';
-import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
-import { parseName } from '../../api/dns/names.ts';
-import { readQuery } from '../../api/dns/packets.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
+import { parseName } from '../../listeners/dns-names.ts';
+import { readQuery } from '../../listeners/dns-packets.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
 import { hasAnswers } from '../forward/dns-messages.ts';
 import { parseObject } from '../json.ts';
 

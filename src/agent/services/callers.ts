@@ -3,14 +3,12 @@
  * relies on the last response for that token. A token about which it knows nothing may use only what it registered itself.
  */
 
-import { environmentsOf, mayChange } from '../../api/access/grants.ts';
-import { hiddenInstance } from '../../api/access/hidden-instances.ts';
-import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { detached } from '../../base/text/own-copy.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { coversEnvironment } from '../../model/access/environments.ts';
-import { readGrantOf, seesShared } from '../../model/access/read-limits.ts';
+import { hiddenInstance, readGrantOf, seesShared } from '../../model/access/read-limits.ts';
+import { environmentsOf, mayChange } from '../../model/access/write-rights.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { nativeNamesOf } from '../../model/consul/native-names.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
@@ -86,13 +84,12 @@ export class Callers {
         403,
         `This token is limited to the node ${record.node}, and this is ${node}. Use another token.`,
       );
-    const identity = { ...record, expiresAtMs: null } as Identity;
     const names = service ? nativeNamesOf(service.name) : [];
-    const name = names.find((each) => mayChange(identity, each)) ?? names[0] ?? agentService;
-    const environments = environmentsOf(identity, name);
-    if (mayChange(identity, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta))))
+    const name = names.find((each) => mayChange(record, each)) ?? names[0] ?? agentService;
+    const environments = environmentsOf(record, name);
+    if (mayChange(record, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta))))
       return;
-    if (service && !mayRead(record, service, node)) throw new RefusalError(403, hiddenInstance(identity).message);
+    if (service && !mayRead(record, service, node)) throw new RefusalError(403, hiddenInstance(record).message);
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';

@@ -1,33 +1,7 @@
-import { standsForNodes } from '../../model/nodes/nodes.ts';
+import { environmentsOf } from '../../model/access/write-rights.ts';
 import type { ServedOptions } from '../../model/service.ts';
-import { matchesPattern, type Rights } from '../../model/tokens.ts';
 import type { Permissions } from '../operation-context.ts';
 import type { Identity } from './identity.ts';
-
-/** The token of a node needs no pattern for the node's own instance. The registry keeps it away from other nodes. */
-export function mayChange({ admin, grants, write, node }: Identity, service: string): boolean {
-  if (admin || (node && standsForNodes(service))) return true;
-  return grants ? grants.some((grant) => matches(grant.write, service)) : matches(write, service);
-}
-
-/**
- * Returns the environments in which an identity may change a service, or `undefined` for all environments.
- * @param service if it is unknown, the result has only the environments that every limited grant allows
- */
-export function environmentsOf(
-  { admin, grants, environments, node }: Identity,
-  service: string | undefined,
-): readonly string[] | undefined {
-  if (admin || (node && standsForNodes(service))) return undefined;
-  if (!grants) return environments;
-  if (service === undefined) {
-    const lists = grants.flatMap((grant) => (grant.environments ? [grant.environments] : []));
-    return lists[0]?.filter((environment) => lists.every((list) => list.includes(environment)));
-  }
-  const matching = grants.filter((grant) => matches(grant.write, service));
-  if (matching.some((grant) => !grant.environments)) return undefined;
-  return [...new Set(matching.flatMap((grant) => grant.environments ?? []))];
-}
 
 /** Returns the environments in which an identity may change at least one service, or `undefined` for all environments. */
 export function environmentsOfAnyService({ admin, grants, environments }: Identity): readonly string[] | undefined {
@@ -65,9 +39,4 @@ export function byEnvironments<T>(
     parts.set(key, part);
   }
   return [...parts.values()];
-}
-
-function matches(patterns: Rights['write'], service: string): boolean {
-  for (const pattern of patterns) if (matchesPattern(pattern, service)) return true;
-  return false;
 }

@@ -14,14 +14,6 @@ export function isHidden({ name, id, metadata }: Placed, { readLimit }: Identity
   );
 }
 
-/** The error says nothing about the instance, not even its id, because the request may have named only its node. */
-export function hiddenInstance({ name }: Identity): RegistryError {
-  return new RegistryError(
-    'forbidden',
-    `The request concerns an instance that the token "${name}" may neither read nor change. Use another token, or give your own service and its checks other ids.`,
-  );
-}
-
 /** Gives a limited reader another message for the errors with this code, whose own messages can name what it may not see. */
 export function reworded<T>(
   writing: Promise<T>,

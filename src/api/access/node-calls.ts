@@ -1,13 +1,14 @@
 /** This file applies the rights of a caller to the instances of a node that it drains. */
 
 import { useMemberConfig } from '../../model/access/node-limits.ts';
+import { hiddenInstance } from '../../model/access/read-limits.ts';
+import { environmentsOf } from '../../model/access/write-rights.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
-import { environmentsOf } from './grants.ts';
-import { hiddenInstance, isHidden } from './hidden-instances.ts';
+import { isHidden } from './hidden-instances.ts';
 
 /**
  * The request names no service, so the member asks for the caller's limits at each instance of the node. The log entry

@@ -1,3 +1,4 @@
+import { openFilesLimit } from '../../base/runtime/open-files.ts';
 import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
 
 const maxConnections = 16_384;
@@ -30,16 +31,4 @@ const heapPerConnection = 48 * 1024;
 export function connectionLimit(openFiles: number = openFilesLimit(), heapBytes: number = heapLimitBytes): number {
   const files = Math.min(openFiles * shareOfPort, (openFiles - reservedFiles) / 2);
   return Math.max(fewestConnections, Math.floor(Math.min(maxConnections, files, heapBytes / heapPerConnection)));
-}
-
-/** Returns the soft limit of open files. Node has raised it to the hard limit at startup. */
-export function openFilesLimit(): number {
-  // Without this option, the report looks up the name of each connected host, which blocks the member for minutes if no
-  // name server responds.
-  Object.assign(process.report, { excludeNetwork: true });
-  const { userLimits } = process.report.getReport() as {
-    readonly userLimits?: { readonly open_files?: { readonly soft: number | 'unlimited' } };
-  };
-  const soft = userLimits?.open_files?.soft;
-  return typeof soft === 'number' ? soft : Number.POSITIVE_INFINITY;
 }

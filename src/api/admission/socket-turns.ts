@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { interceptEvents } from '../../listeners/node-internals.ts';
 import { clientOf } from './client-address.ts';
-import { interceptEvents } from './node-internals.ts';
 
 /**
  * The queue of one socket's work in the scheduler's lane `receive`. The lane refers only to this queue, so it does not

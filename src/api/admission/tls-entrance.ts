@@ -1,7 +1,7 @@
 import type { Server, Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
+import { onTlsError } from '../../listeners/node-internals.ts';
 import type { Connections } from './connections.ts';
-import { onTlsError } from './node-internals.ts';
 import { receiveInTurn } from './socket-turns.ts';
 
 /** The TLS settings of the ports for clients. */

@@ -1,11 +1,11 @@
 import { andThen } from '../../base/eventually.ts';
+import { dnsQueryPath, onlyPassingHeader } from '../../listeners/agent-protocol.ts';
+import { encodeResponse, readQuery } from '../../listeners/dns-packets.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { dnsQueryPath, onlyPassingHeader } from '../access/agent-protocol.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { queryOf } from '../http/requests.ts';
 import type { ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { encodeResponse, readQuery } from './packets.ts';
 import { type DnsCluster, respond } from './responder.ts';
 
 export function dnsClusterOf(compat: CompatOptions, memberAddresses = (): readonly string[] => []): DnsCluster {

@@ -1,5 +1,7 @@
 import { isIP } from 'node:net';
 import { type Sliced, slice } from '../../base/slices.ts';
+import { parseHost, type ServiceName } from '../../listeners/dns-names.ts';
+import { encodeNameless, type NamelessAnswer } from '../../listeners/dns-packets.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import { endpointOf } from '../../model/endpoints.ts';
@@ -7,8 +9,6 @@ import { maxWeight } from '../../model/maintenance.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isHosted } from '../../model/owners.ts';
 import { hasLeaderLabel, selectorOfName } from '../../model/selector/selector.ts';
-import { parseHost, type ServiceName } from './names.ts';
-import { encodeNameless, type NamelessAnswer } from './packets.ts';
 import { type DnsTarget, findingTargets, hostForType, hostOf } from './targets.ts';
 
 /** The records of a name; `null` if the name does not exist. */

@@ -1,12 +1,12 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { scopeOfService } from '../../consul/members-alias.ts';
+import { type Name, parseHost, parseName, reversedAddress, zones } from '../../listeners/dns-names.ts';
+import { encodeNameless, encodeRecord, type Query, type Response } from '../../listeners/dns-packets.ts';
 import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
 import { keyOfNode } from '../../model/compat.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
-import { type Name, parseHost, parseName, zones } from './names.ts';
-import { encodeNameless, encodeRecord, type Query, type Response } from './packets.ts';
 import {
   type Alias,
   type Answers,
@@ -16,7 +16,7 @@ import {
   nameServers,
   nodeAnswersView,
 } from './records.ts';
-import { namesByAddressView, reversedAddress } from './reverse.ts';
+import { namesByAddressView } from './reverse.ts';
 
 /** What a response needs to know about the cluster, besides its instances. */
 export interface DnsCluster {

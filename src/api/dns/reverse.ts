@@ -1,26 +1,15 @@
 /** Reverse lookups, which find the name of a node or a service by its IP address. */
 
-import { isIP, isIPv4 } from 'node:net';
+import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
-import { plainAddress } from '../../base/networks.ts';
 import { longStep, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import type { Query } from './packets.ts';
 import { hostOf } from './targets.ts';
 
 /** Estimated memory of an address and its name. */
 const bytesPerName = 200;
-
-/** Returns the address whose name a query asks for, or `null` if the query is no reverse lookup. */
-export function reversedAddress({ labels, type }: Pick<Query, 'labels' | 'type'>): string | null {
-  if (type !== 'PTR' || labels.at(-1) !== 'arpa') return null;
-  const dotted = labels.slice(0, -2).reverse().join('.');
-  if (labels.at(-2) === 'in-addr') return labels.length === 6 && isIPv4(dotted) ? dotted : null;
-  if (labels.at(-2) !== 'ip6' || !/^[\da-f](\.[\da-f]){31}$/.test(dotted)) return null;
-  return plainAddress(dotted.replaceAll('.', '').replace(/(.{4})(?=.)/g, '$1:'));
-}
 
 /**
  * Maps each address to one name. As in Consul, a node wins over a service, and health plays no part. All lookups share

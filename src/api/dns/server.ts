@@ -4,13 +4,13 @@ import { type AddressInfo, createServer, isIPv6, type Server, Socket } from 'nod
 import { andThen } from '../../base/eventually.ts';
 import { inNetworks } from '../../base/networks.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { encodeResponse, maxQueryBytes, type Response, readQuery, responseCodes } from '../../listeners/dns-packets.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 import { Pipeline } from '../pipeline.ts';
 import { dnsClusterOf } from './over-http.ts';
-import { encodeResponse, maxQueryBytes, type Response, readQuery, responseCodes } from './packets.ts';
 import { type DnsCluster, respond } from './responder.ts';
 
 export interface DnsOptions extends ApiOptions {

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { hostInRegion, parseHost, type ServiceName } from '../../listeners/dns-names.ts';
 import { hasNoAddress } from '../../model/consul/meta.ts';
 import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
@@ -20,7 +21,6 @@ import {
   selectorOfName,
 } from '../../model/selector/selector.ts';
 import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
-import { hostInRegion, parseHost, type ServiceName } from './names.ts';
 
 /** Where a name sends its clients. */
 export interface DnsTarget extends Endpoint {

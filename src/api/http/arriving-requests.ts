@@ -1,8 +1,8 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { interceptEvents, isPausedByHttpServer, parseFromDataEvents } from '../../listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
-import { interceptEvents, isPausedByHttpServer, parseFromDataEvents } from '../admission/node-internals.ts';
 import { receiveLater } from '../admission/socket-turns.ts';
 
 /** The time at which each postponed request was read from its socket. */

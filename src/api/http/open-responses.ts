@@ -2,8 +2,8 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { memoize } from '../../base/memoize.ts';
 import { asSparse } from '../../base/sparse-objects.ts';
+import { closeConnectionAfter, closeQueuedResponse, skipFurtherRequests } from '../../listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
-import { closeConnectionAfter, closeQueuedResponse, skipFurtherRequests } from '../admission/node-internals.ts';
 import { memoryOfHead } from './requests.ts';
 
 interface Connection {

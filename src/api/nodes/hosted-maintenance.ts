@@ -1,6 +1,7 @@
 /** Begins the maintenance that a host agent has asked for, under the guard of `min_up`. */
 
 import { longStep, slice } from '../../base/slices.ts';
+import { hiddenInstance } from '../../model/access/read-limits.ts';
 import { asReason } from '../../model/causes/reasons.ts';
 import { type CompatService, keyOfNode, type ListingView } from '../../model/compat.ts';
 import { environmentOf, minimumOf } from '../../model/drains/guard.ts';
@@ -8,7 +9,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Environment, Registration } from '../../model/records.ts';
 import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
-import { hiddenInstance, isHidden } from '../access/hidden-instances.ts';
+import { isHidden } from '../access/hidden-instances.ts';
 import type { Permissions } from '../operation-context.ts';
 
 interface Parts {

@@ -12,6 +12,7 @@ import {
 import { invalid } from '../../consul/fields.ts';
 import { toDefinition } from '../../consul/mapping.ts';
 import { crossingOf } from '../../model/access/environments.ts';
+import { mayChange } from '../../model/access/write-rights.ts';
 import { type CompatService, keyOfExternalNode, keyOfNode, type ListingView } from '../../model/compat.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -21,7 +22,6 @@ import { isHosted, refuseHosted } from '../../model/owners.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { hasSecret } from '../../model/validation/secret-in-address.ts';
-import { mayChange } from '../access/grants.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import { instancesOfNode } from '../nodes/belongings.ts';
 import { findNode } from '../nodes/node-names.ts';

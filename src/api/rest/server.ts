@@ -8,8 +8,8 @@ import fastify, {
   LogController,
 } from 'fastify';
 import { asSparse } from '../../base/sparse-objects.ts';
+import type { HostCheck } from '../../listeners/host-check.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { HostCheck } from '../access/host-check.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';

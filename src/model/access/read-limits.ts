@@ -4,7 +4,7 @@ import { baseOf, matchesEnvironment } from '../environment-names.ts';
 import { RegistryError } from '../errors.ts';
 import { membersService } from '../members-service.ts';
 import { standsForNodes } from '../nodes/nodes.ts';
-import { matchesPattern, type Rights } from '../tokens.ts';
+import { type IdentityRecord, matchesPattern, type Rights } from '../tokens.ts';
 
 /** This feature level adds `read_services` to tokens and invitations. */
 export const limitedReadersLevel = 14;
@@ -89,5 +89,13 @@ function shows(grant: ReadGrant, service: string, environment: string | undefine
   if (grant.environments === undefined || environment === undefined) return true;
   return grant.environments.some(
     (each) => matchesEnvironment(each, environment) || matchesEnvironment(baseOf(each) ?? each, environment),
+  );
+}
+
+/** The error says nothing about the instance, not even its id, because the request may have named only its node. */
+export function hiddenInstance({ name }: Pick<IdentityRecord, 'name'>): RegistryError {
+  return new RegistryError(
+    'forbidden',
+    `The request concerns an instance that the token "${name}" may neither read nor change. Use another token, or give your own service and its checks other ids.`,
   );
 }

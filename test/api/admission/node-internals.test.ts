@@ -12,7 +12,7 @@ import {
   onTlsError,
   parseFromDataEvents,
   skipFurtherRequests,
-} from '../../../src/api/admission/node-internals.ts';
+} from '../../../src/listeners/node-internals.ts';
 import { filesBelow, read } from '../../structure/imports.ts';
 
 // These tests use plain servers of Node.js. A failure means that this version of Node.js has changed an internal.
@@ -148,5 +148,5 @@ test('no other source file uses these internals', () => {
   const internals = /\.emit = |\._[a-z]\w*\b(?<!\._tcp|\._udp)|\.parser\b|\b_closed\b|_tlsError|shouldKeepAlive/;
   const users = filesBelow('src').filter((file) => file.endsWith('.ts') && internals.test(read(`src/${file}`)));
   // The client is a package of its own. The tests in client/serve check its uses on each version of Node.js.
-  expect(users).toEqual(['api/admission/node-internals.ts', 'client/serve/traffic.ts']);
+  expect(users.toSorted()).toEqual(['client/serve/traffic.ts', 'listeners/node-internals.ts']);
 });

@@ -29,7 +29,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A web page under a name of its own can write to a member',
-    file: 'src/api/access/host-check.ts',
+    file: 'src/listeners/host-check.ts',
     search: 'headers.origin !== undefined && !safeMethods.has(method)',
     replacement: 'false',
     caughtBy: [{ test: 'test/api/host-check.test.ts', named: 'rejects the writes of pages' }],
@@ -37,7 +37,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A web page under a name of its own can read from a member on loopback',
-    file: 'src/api/access/host-check.ts',
+    file: 'src/listeners/host-check.ts',
     search: 'if (isWriteOfPage || this.#isOnLoopback)',
     replacement: 'if (isWriteOfPage)',
     caughtBy: [{ test: 'test/api/host-check.test.ts', named: 'rejects reads and writes under' }],

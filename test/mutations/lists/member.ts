@@ -695,7 +695,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that starts while no name server responds is blocked for minutes',
-    file: 'src/api/admission/connection-limit.ts',
+    file: 'src/base/runtime/open-files.ts',
     search: 'excludeNetwork: true',
     replacement: 'excludeNetwork: false',
     caughtBy: [

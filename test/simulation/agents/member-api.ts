@@ -1,10 +1,10 @@
-import { dnsQueryPath } from '../../../src/api/access/agent-protocol.ts';
 import type { Call } from '../../../src/api/call.ts';
-import { encodeResponse, type Query, readQuery } from '../../../src/api/dns/packets.ts';
 import { respond } from '../../../src/api/dns/responder.ts';
 import { statusOf } from '../../../src/api/error-table.ts';
 import type { Permissions, Services } from '../../../src/api/operation-context.ts';
 import { ConsulAgent } from '../../../src/api/operations/consul-agent.ts';
+import { dnsQueryPath } from '../../../src/listeners/agent-protocol.ts';
+import { encodeResponse, type Query, readQuery } from '../../../src/listeners/dns-packets.ts';
 import type { Member } from '../../../src/member/member.ts';
 import type { ListingScope, ListingView } from '../../../src/model/compat.ts';
 import { RegistryError } from '../../../src/model/errors.ts';

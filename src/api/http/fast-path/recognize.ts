@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { memoize } from '../../../base/memoize.ts';
 import { RecentTexts } from '../../../base/recent-map.ts';
 import { detached } from '../../../base/text/own-copy.ts';
-import { forwardingNodeHeader } from '../../access/agent-protocol.ts';
+import { forwardingNodeHeader } from '../../../listeners/agent-protocol.ts';
 import type { EndpointSpec, RoutePath, RouteTable } from '../route.ts';
 
 const maxHeadBytes = 2_048;

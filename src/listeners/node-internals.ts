@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 
 /*
- * A member uses undocumented parts of Node's sockets and HTTP server only in this file. Node has no public API for any of
- * them. `test/api/admission/node-internals.test.ts` checks each one on every supported version of Node.js.
+ * Members and agents use undocumented parts of Node's sockets and HTTP server only in this file. Node has no public API
+ * for any of them. `test/api/admission/node-internals.test.ts` checks each one on every supported version of Node.js.
  */
 
 export type Emit = (event: string | symbol, ...values: unknown[]) => boolean;

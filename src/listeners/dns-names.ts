@@ -1,7 +1,9 @@
 import { isIPv4 } from 'node:net';
-import { allDatacenters, localDatacenter, nearestDatacenter } from '../../model/regions/datacenters.ts';
-import { listedDatacenter } from '../../model/regions/listed-regions.ts';
-import { isReserved } from '../../model/selector/selector.ts';
+import { plainAddress } from '../base/networks.ts';
+import { allDatacenters, localDatacenter, nearestDatacenter } from '../model/regions/datacenters.ts';
+import { listedDatacenter } from '../model/regions/listed-regions.ts';
+import { isReserved } from '../model/selector/selector.ts';
+import type { Query } from './dns-packets.ts';
 
 /** What a name asks for (docs/dns.md#names). */
 export type Name = ServiceName | (OtherName & InDatacenter);
@@ -146,4 +148,13 @@ function serviceIn(last: string, before: readonly string[]): Name {
   const type = second === '_tcp' && first?.startsWith('_') ? first.slice(1) : undefined;
   const conditions = before.slice(type === undefined ? 0 : 2).join('.') || undefined;
   return { kind: 'service', service: last, conditions, interface: type };
+}
+
+/** Returns the address whose name a query asks for, or `null` if the query is no reverse lookup. */
+export function reversedAddress({ labels, type }: Pick<Query, 'labels' | 'type'>): string | null {
+  if (type !== 'PTR' || labels.at(-1) !== 'arpa') return null;
+  const dotted = labels.slice(0, -2).reverse().join('.');
+  if (labels.at(-2) === 'in-addr') return labels.length === 6 && isIPv4(dotted) ? dotted : null;
+  if (labels.at(-2) !== 'ip6' || !/^[\da-f](\.[\da-f]){31}$/.test(dotted)) return null;
+  return plainAddress(dotted.replaceAll('.', '').replace(/(.{4})(?=.)/g, '$1:'));
 }
