@@ -3,7 +3,7 @@ import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { type AuditNote, folderDeletion } from '../../model/access/audit.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
-import type { Call } from '../call.ts';
+import type { AuthorizedCall } from '../authorized-call.ts';
 import { asRegistryError } from '../error-table.ts';
 import { tokenOf } from './credentials.ts';
 
@@ -68,7 +68,7 @@ export function auditResultOf(error: RegistryError['code'] | undefined): AuditNo
   return error === 'unauthorized' || error === 'forbidden' ? 'refused' : 'failed';
 }
 
-type AuditedCall = Pick<Call, 'arrival' | 'identity' | 'source'>;
+type AuditedCall = Pick<AuthorizedCall, 'arrival' | 'identity' | 'source'>;
 
 /** Returns who calls. A closed connection has no address, so call this function before the work begins. */
 export function callerOf({ arrival, identity, source }: AuditedCall): AuditFacts {
