@@ -14,6 +14,7 @@ import { Cluster, fastProgram, freePorts } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { isLongRun } from '../long-run.ts';
 import { noInstallation } from './no-installation.ts';
 import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 
@@ -146,42 +147,45 @@ test('a member that joined with an invitation rejoins with an empty data directo
   await start(1, `chora-manifest serve --config ${config}`);
 });
 
-test('after the steps for a lost majority, the unit serves the old data without the lost members', async () => {
-  await run('rm -rf /etc/manifest /var/lib/manifest');
-  const [prepare] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
-  await run(prepare);
-  const secret = readFileSync(local('/etc/manifest/cluster-secret'), 'utf8').trim();
-  const env = { MANIFEST_CLUSTER_ID: 'manifest', MANIFEST_CLUSTER_SECRET: secret };
-  const cluster = await Cluster.start({ manual: true, env });
-  onTestFinished(() => cluster.stop());
-  for (const i of [0, 1, 2]) cluster.startMember(i, i === 0 ? { MANIFEST_DATA_DIR: local('/var/lib/manifest') } : {});
-  await cluster.ready();
-  await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'a'));
-  await cluster.sameState();
-  for (const i of [2, 1, 0]) await cluster.kill(i);
+test.runIf(isLongRun)(
+  'after the steps for a lost majority, the unit serves the old data without the lost members',
+  async () => {
+    await run('rm -rf /etc/manifest /var/lib/manifest');
+    const [prepare] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
+    await run(prepare);
+    const secret = readFileSync(local('/etc/manifest/cluster-secret'), 'utf8').trim();
+    const env = { MANIFEST_CLUSTER_ID: 'manifest', MANIFEST_CLUSTER_SECRET: secret };
+    const cluster = await Cluster.start({ manual: true, env });
+    onTestFinished(() => cluster.stop());
+    for (const i of [0, 1, 2]) cluster.startMember(i, i === 0 ? { MANIFEST_DATA_DIR: local('/var/lib/manifest') } : {});
+    await cluster.ready();
+    await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'a'));
+    await cluster.sameState();
+    for (const i of [2, 1, 0]) await cluster.kill(i);
 
-  const [{ rest, grpc, peer } = {}] = cluster.members;
-  const peers = cluster.members.map(({ peer }, i) => [`10.0.0.${i + 1}:8503`, `127.0.0.1:${peer}`]);
-  const shown = JSON.parse(adapted(local(blocksOf('linux.md', 'json')[0]), Object.fromEntries(peers)));
-  const options = { ...shown, host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
-  writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
-  const [moveAway, inspect, recover, start, invite] = blocksIn(
-    sectionOf('recovery.md', 'Recover from a lost majority'),
-    'sh',
-  );
-  expect(await run(`exec 2>&1\n${moveAway}${inspect}${recover}${start}`)).not.toContain('warning');
+    const [{ rest, grpc, peer } = {}] = cluster.members;
+    const peers = cluster.members.map(({ peer }, i) => [`10.0.0.${i + 1}:8503`, `127.0.0.1:${peer}`]);
+    const shown = JSON.parse(adapted(local(blocksOf('linux.md', 'json')[0]), Object.fromEntries(peers)));
+    const options = { ...shown, host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
+    writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
+    const [moveAway, inspect, recover, start, invite] = blocksIn(
+      sectionOf('recovery.md', 'Recover from a lost majority'),
+      'sh',
+    );
+    expect(await run(`exec 2>&1\n${moveAway}${inspect}${recover}${start}`)).not.toContain('warning');
 
-  const [command = '', ...args] = local(/^ExecStart=(.*)$/m.exec(unit)?.[1]).split(' ');
-  const member = spawn(command, args, { env: path(), stdio: ['ignore', 'ignore', 'inherit'] });
-  onTestFinished(async () => void (member.kill('SIGKILL') && (await once(member, 'exit'))));
-  const callSecured = await securedCalls(rest);
-  const isServed = async () => (await callSecured('GET', '/v1/services/web/a')).status === 200 || undefined;
-  await waitFor(isServed, { timeoutMs: 60_000, everyMs: 200, what: 'the old instance' });
-  const write = async (token?: string) =>
-    (await callSecured('POST', '/v1/services', registration('web', 'b'), token)).status;
-  expect([await write(''), await write()]).toEqual([401, 201]);
-  expect(await run(invite)).toContain(`chora-manifest join 127.0.0.1:${peer}`);
-});
+    const [command = '', ...args] = local(/^ExecStart=(.*)$/m.exec(unit)?.[1]).split(' ');
+    const member = spawn(command, args, { env: path(), stdio: ['ignore', 'ignore', 'inherit'] });
+    onTestFinished(async () => void (member.kill('SIGKILL') && (await once(member, 'exit'))));
+    const callSecured = await securedCalls(rest);
+    const isServed = async () => (await callSecured('GET', '/v1/services/web/a')).status === 200 || undefined;
+    await waitFor(isServed, { timeoutMs: 60_000, everyMs: 200, what: 'the old instance' });
+    const write = async (token?: string) =>
+      (await callSecured('POST', '/v1/services', registration('web', 'b'), token)).status;
+    expect([await write(''), await write()]).toEqual([401, 201]);
+    expect(await run(invite)).toContain(`chora-manifest join 127.0.0.1:${peer}`);
+  },
+);
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow each other to new addresses', async () => {

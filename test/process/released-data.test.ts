@@ -1,14 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { restoreBackup } from '../../src/member/backup/backup-files.ts';
 import type { HistoryPage } from '../../src/model/history.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { runPython } from '../harness/python.ts';
 import { contentOf, releasedData } from '../harness/released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from '../harness/released-level-9.ts';
@@ -17,13 +15,7 @@ import { waitFor } from '../harness/wait-for.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
 import { expectAlignmentAndRemovals } from './released-level-13.ts';
-import {
-  buildRelease,
-  commitOfLevelTwelve,
-  firstCommitWithChecks,
-  newestArchive,
-  releasedCommits,
-} from './released-programs.ts';
+import { buildRelease, commitOfLevelTwelve, firstCommitWithChecks, newestArchive } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
 
@@ -111,63 +103,6 @@ test.each(archives)('members continue with the data directories and the backup i
     expect(await levelNineContentOf(cluster.url(0))).toMatchObject({ lasting: levelNine.lasting, leased });
   }
 });
-
-// If this fails, the members of this build cannot run together with those of a release.
-test.each(Object.entries(releasedCommits))(
-  'a cluster of %s is upgraded member by member under load, and has tokens and checks afterwards',
-  async (_, commit) => {
-    const released = await buildRelease(commit);
-    const cluster = await Cluster.start({ manual: true, env: patientRequests });
-    onTestFinished(() => cluster.stop());
-    const members = [...cluster.members.keys()];
-    for (const i of members) cluster.startMember(i, {}, released);
-    await cluster.ready();
-    const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
-    const client = new ManifestClient(cluster.urls, { timeoutMs: 60_000, retries: 10 });
-    onTestFinished(() => client.close());
-    let isLoading = true;
-    const loaded = (async () => {
-      for (let i = 0; isLoading; i++) {
-        await client.register(registration('load', 'load-1', { ttl, version: `1.0.${i}` }));
-        expect((await client.getService('load')).version).toBe(`1.0.${i}`);
-        // Limits the CPU time of this test.
-        await sleep(50);
-      }
-    })();
-    // Reported at the end.
-    loaded.catch(() => {});
-    const createToken = () =>
-      call(cluster.url(0), 'POST', '/v1/tokens', { name: 'web' }, bearing(adminTokenOf(clusterSecret)));
-    const [closed] = await freePorts(1);
-    const checked = registration('db', 'db-1', {
-      permanent: true,
-      checks: [{ type: 'tcp', target: `127.0.0.1:${closed}` }],
-    });
-    const registerChecked = () => call(cluster.url(0), 'POST', '/v1/services', checked);
-    for (const upgraded of members) {
-      for (const write of upgraded === 2 ? [createToken, registerChecked] : []) {
-        expect((await write()).body.message).toMatch(/Upgrade and start .*node-3/);
-      }
-      expect(await cluster.kill(upgraded, 'SIGTERM')).toBe(0);
-      cluster.startMember(upgraded);
-      await cluster.ready();
-      for (const i of members) {
-        const record = registration('web', `${upgraded}-${i}`, { ttl });
-        expect((await call(cluster.url(i), 'POST', '/v1/services', record)).status).toBe(201);
-      }
-    }
-    const token = await waitFor(async () => (await createToken()).body.token, { timeoutMs: 60_000, what: 'a token' });
-    expect((await call(cluster.url(2), 'GET', '/v1/whoami', undefined, bearing(token))).body.name).toBe('web');
-    expect((await registerChecked()).status).toBe(201);
-    await expect
-      .poll(async () => (await call(cluster.url(1), 'GET', '/v1/health/state/critical')).body)
-      .toMatchObject([{ ServiceID: 'db-1' }]);
-    isLoading = false;
-    await loaded;
-    await cluster.sameState();
-    expect(await contentOf(cluster.url(0))).toHaveLength(11);
-  },
-);
 
 test('the Python client drains and deregisters with a reason at a released member', async () => {
   const cluster = await Cluster.start({ nodes: 1, manual: true });

@@ -4,53 +4,14 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
-import { clientAuthorities } from '../../src/transport/tls/client-certificates.ts';
-import { Cluster, clusterSecret, fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
-import { waitFor } from '../harness/wait-for.ts';
-import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
+import { fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
+import { instanceOf, temporaryDirectory } from '../server/security/secured.ts';
+import { closing, load, until } from './client-load.ts';
 import { noInstallation } from './no-installation.ts';
-
-const until = (what: string, look: () => Promise<unknown> | unknown) =>
-  waitFor(async () => ((await look()) ? true : undefined), { timeoutMs: 60_000, everyMs: 100, what });
-
-/** Writes and reads until it is stopped. `rounds` resolves after some more of them, and fails if a request did. */
-function load(clients: readonly (ManifestClient | GrpcClient)[]) {
-  let count = 0;
-  let isStopped = false;
-  const running = (async () => {
-    for (; !isStopped; count++) {
-      for (const [i, client] of clients.entries()) {
-        await client.register({ ...instanceOf(`billing-${i}`), version: `1.0.${count}` });
-        expect((await client.getService(`billing-${i}`)).version).toBe(`1.0.${count}`);
-      }
-      // Limits the CPU time of this test.
-      await sleep(50);
-    }
-  })();
-  running.catch(() => {});
-  const stop = () => {
-    isStopped = true;
-    return running;
-  };
-  onTestFinished(() => void stop().catch(() => {}));
-  return {
-    stop,
-    rounds() {
-      const wanted = count + 3;
-      return Promise.race([running, until('requests', () => count >= wanted)]);
-    },
-  };
-}
-
-function closing<Client extends ManifestClient | GrpcClient>(client: Client): Client {
-  onTestFinished(() => client.close());
-  return client;
-}
 
 test.runIf(process.platform === 'linux')(
   'three commands secure three machines, whose tokens can be replaced under load',
@@ -191,55 +152,3 @@ test.runIf(process.platform === 'linux')(
     }
   },
 );
-
-test('a running cluster is switched to TLS and tokens, then to another CA, and no request fails', async () => {
-  const cluster = await Cluster.start({ env: patientRequests });
-  onTestFinished(() => cluster.stop());
-  const restartAll = async (env: Record<string, string>) => {
-    for (const i of [0, 1, 2]) {
-      await cluster.kill(i, 'SIGTERM');
-      cluster.startMember(i, env);
-      await until(`member ${i}`, async () => (await fetch(`${cluster.url(i)}/readyz`)).ok);
-    }
-  };
-  const plain = closing(new ManifestClient(cluster.urls, { timeoutMs: 60_000 }));
-  const before = await plain.keepRegistered(instanceOf('billing-kept'));
-  const earlier = load([plain]);
-  await restartAll({ MANIFEST_TLS: 'auto', MANIFEST_ALLOW_PLAINTEXT: 'true' });
-  await earlier.rounds();
-  await earlier.stop();
-
-  const created = await ask(`${cluster.url(0).replace('http', 'https')}/v1/tokens`, adminToken, 'POST', {
-    name: 'billing',
-    write: ['billing-*'],
-  });
-  let trusted = caOfTests;
-  const settings = { ca: () => trusted, authToken: created.body.token, timeoutMs: 60_000, retries: 10 };
-  const rest = closing(
-    new ManifestClient(
-      cluster.urls.map((url) => url.replace('http', 'https')),
-      settings,
-    ),
-  );
-  const later = load([rest, closing(new GrpcClient(cluster.grpcAddresses, settings))]);
-  const lease = { name: 'billing-kept', id: 'billing-kept-1', lease_id: before.leaseId };
-  await before.stop({ deregister: false });
-  await rest.heartbeat(lease);
-  await restartAll({ MANIFEST_SECURE: 'true' });
-  await later.rounds();
-
-  const [directory, newSecret] = [temporaryDirectory(), 'the-next-secret-of-a-cluster-that-only-tests-know'];
-  onTestFinished(directory.remove);
-  const file = join(directory.path, 'secrets');
-  trusted = clientAuthorities([clusterSecret, newSecret]);
-  for (const secrets of [[clusterSecret, newSecret], [newSecret, clusterSecret], [newSecret]]) {
-    await rest.heartbeat(lease);
-    writeFileSync(file, secrets.join('\n'), { mode: 0o600 });
-    await restartAll({ MANIFEST_SECURE: 'true', MANIFEST_CLUSTER_SECRET: '', MANIFEST_CLUSTER_SECRET_FILE: file });
-  }
-  await later.rounds();
-  await later.stop();
-  await rest.heartbeat(lease);
-  expect((await rest.history({ name: 'billing-kept' })).changes.map(({ type }) => type)).not.toContain('expired');
-  await expect(plain.list()).rejects.toThrow('requires TLS');
-});

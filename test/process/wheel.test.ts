@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildWheel, pythonWithWheel } from '../../scripts/release/artifacts.ts';
-import { Cluster } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { filesBelow } from './package-files.ts';
+import { releasedWheel } from './released-wheel.ts';
 
 const run = promisify(execFile);
 
@@ -15,10 +15,7 @@ let [directory, wheel] = ['', ''];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'manifest-wheel-'));
-  // `npm run release` has the package checked that it built.
-  const released = process.env.RELEASE_DIRECTORY;
-  const built = released && readdirSync(released).find((file) => file.endsWith('.whl'));
-  wheel = built ? join(released, built) : await buildWheel(directory);
+  wheel = releasedWheel() ?? (await buildWheel(directory));
 }, 300_000);
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -36,44 +33,4 @@ test('the Python package is built and installed without a package index', async 
   expect(licences.map((path) => readFileSync(join(place, path), 'utf8'))).toEqual([
     readFileSync(join(projectDirectory, 'LICENSE'), 'utf8'),
   ]);
-});
-
-const callByName = `
-import http.server, sys, threading, requests
-from chora_manifest_client import ManifestClient
-from chora_manifest_client.for_requests import ServiceAdapter
-
-class Echo(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(f"echo {self.path}".encode())
-
-server = http.server.HTTPServer(("127.0.0.1", 0), Echo)
-threading.Thread(target=server.serve_forever, daemon=True).start()
-client = ManifestClient(sys.argv[1])
-session = requests.Session()
-session.mount("http://", ServiceAdapter(client))
-with client.registered("echo", "1.0.0", {"REST": f"http://127.0.0.1:{server.server_port}"}):
-    print(session.get("http://echo/invoices/7", timeout=30).text)
-client.close()
-`;
-
-test('with a package index, the installed wheel registers a service and calls it by name', async () => {
-  const python = await pythonWithWheel();
-  const place = join(directory, 'with-requests');
-  await run(python, ['-m', 'pip', 'install', '--target', place, wheel, 'requests']);
-  const cluster = await Cluster.start({ nodes: 1 });
-  onTestFinished(() => cluster.stop());
-  const options = { cwd: directory, env: { PYTHONPATH: place }, timeout: 60_000 };
-  expect((await run(python, ['-c', callByName, cluster.url(0)], options)).stdout).toBe('echo /invoices/7\n');
-});
-
-test('with a package index, the newest setuptools builds the package without a warning', async () => {
-  const source = join(directory, 'source');
-  cpSync(join(projectDirectory, 'clients/python'), source, { recursive: true });
-  const parameters = ['-m', 'pip', 'wheel', '--verbose', '--wheel-dir', join(directory, 'newest'), source];
-  const { stdout, stderr } = await run(await pythonWithWheel(), parameters);
-  expect(stdout + stderr).toContain('running bdist_wheel');
-  expect((stdout + stderr).match(/.*(\wWarning:|deprecated|!!).*/g)).toBeNull();
 });

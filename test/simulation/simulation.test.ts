@@ -3,36 +3,12 @@ import { timeLimit } from '../background/time-limit.ts';
 import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
 import { coreSeeds } from './core-seeds.ts';
-import { describeViolation, replayCommand } from './replay.ts';
+import { expectNoViolation } from './no-violation.ts';
 import { simulate } from './run.ts';
-import {
-  faultKinds,
-  laterClientsFrom,
-  levelsFrom,
-  membershipFrom,
-  oneWorldFrom,
-  restoringFrom,
-  turns,
-} from './scenario.ts';
+import { faultKinds, laterClientsFrom, oneWorldFrom, turns } from './scenario.ts';
 
 /** One for each kind of world, and those whose histories other tests check. */
 const fixedSeeds = [...turns.map((_, turn) => oneWorldFrom + turn), 101, 102, 103, 110, laterClientsFrom];
-
-/** Each of these runs several worlds, one after another. */
-const longSeeds = [
-  ...Array.from({ length: 6 }, (_, offset) => 104 + offset),
-  ...Array.from({ length: 2 }, (_, offset) => laterClientsFrom + 1 + offset),
-  ...Array.from({ length: 3 }, (_, offset) => membershipFrom + offset),
-  ...Array.from({ length: 3 }, (_, offset) => levelsFrom + offset),
-  ...Array.from({ length: 3 }, (_, offset) => restoringFrom + 2 * offset),
-];
-
-/** Worlds in which the simulator itself once took what was right for wrong. */
-const onceFalseAlarms = [59_989, 74_003, 100_154];
-
-/** Seeds that nobody has tried: the clock picks them, and each is printed when it fails. */
-const firstFreshSeed = (Date.now() % 1_000_000_000) * 100;
-const freshSeeds = Array.from({ length: turns.length }, (_, offset) => firstFreshSeed + offset);
 
 /** What clients did under these goes to the history checker. */
 const checkedSeeds = [102, 103, 110, laterClientsFrom];
@@ -46,20 +22,13 @@ function resultOf(seed: number): ReturnType<typeof simulate> {
   return result;
 }
 
-async function expectToHold(seed: number): Promise<void> {
-  const result = await resultOf(seed);
-  expect(result.violation, `${describeViolation(result)}\nreplay it with: ${replayCommand(seed)}`).toBeNull();
-}
+const expectToHold = async (seed: number) => expectNoViolation(seed, await resultOf(seed));
 
 /** A seed takes a second; on a machine that is busy with other tests, several. */
 const limitMs = timeLimit(120_000);
 
 describe('a simulated cluster keeps its promises while everything fails', () => {
   test.each(fixedSeeds.filter((seed) => !coreSeeds.includes(seed)))('under seed %i', expectToHold, limitMs);
-
-  test.each(longSeeds)('in several worlds under seed %i', expectToHold, limitMs);
-
-  test.each(onceFalseAlarms)('under seed %i, which once caused a false alarm', expectToHold, limitMs);
 
   test('while a member applies an entry and receives a snapshot with other voters in one step', async () => {
     expect((await simulate(11_510_906, { world: 'membership' })).violation).toBeNull();
@@ -85,8 +54,6 @@ describe('a simulated cluster keeps its promises while everything fails', () => 
     },
     limitMs,
   );
-
-  test.each(freshSeeds)('under the fresh seed %i', expectToHold, limitMs);
 });
 
 describe('a simulation', { timeout: limitMs }, () => {

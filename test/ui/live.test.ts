@@ -1,53 +1,8 @@
-import { createServer, request as send } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import type { Page, Route } from 'playwright-core';
+import type { Route } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { describeInBrowser, headline, openUi } from './browser.ts';
+import { endSharedWorker, registerOne, startProxy } from './live-pages.ts';
 import { instancesOf, startWith } from './registry.ts';
-
-/** Passes requests below `path` on to a registry, except those whose path begins with `failing`. */
-async function startProxy(url: string, path = '') {
-  const proxy = { failing: 'none' };
-  const server = createServer((request, response) => {
-    if (request.url?.startsWith(proxy.failing)) {
-      const body = { error: 'service_unavailable', message: 'Overloaded.', request_id: 'r', retryable: true };
-      response.writeHead(503, { 'content-type': 'application/json' }).end(JSON.stringify(body));
-      return;
-    }
-    if (!request.url?.startsWith(path)) {
-      response.writeHead(404).end();
-      return;
-    }
-    const { method, headers } = request;
-    const passed = send(url + request.url.slice(path.length), { method, headers }, (result) => {
-      response.writeHead(result.statusCode ?? 500, result.headers);
-      result.pipe(response);
-    });
-    passed.on('error', () => response.destroy());
-    response.on('close', () => passed.destroy());
-    request.pipe(passed);
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return Object.assign(proxy, {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
-    [Symbol.dispose]() {
-      server.close();
-      server.closeAllConnections();
-    },
-  });
-}
-
-/** Browsers also end a shared worker, for instance when they have no memory left. */
-async function endSharedWorker(page: Page, url: string): Promise<void> {
-  const session = await page.context().browser()?.newBrowserCDPSession();
-  const { targetInfos = [] } = (await session?.send('Target.getTargets')) ?? {};
-  const worker = targetInfos.find((target) => target.type === 'shared_worker' && target.url.startsWith(url));
-  await session?.send('Target.closeTarget', { targetId: worker?.targetId ?? '' });
-}
-
-async function registerOne(registry: Awaited<ReturnType<typeof startWith>>, name: string): Promise<void> {
-  for (const instance of instancesOf(name, 1)) await registry.register(instance);
-}
 
 describeInBrowser('what a page shows', () => {
   it('is current in several tabs, which share one long poll', async () => {
@@ -67,18 +22,6 @@ describeInBrowser('what a page shows', () => {
     await using page = await openUi(registry.url);
     await page.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
     await endSharedWorker(page, registry.url);
-    await registerOne(registry, 'billing');
-    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
-  });
-
-  it('is current again after the browser has ended the shared worker, even without the member that serves its file', async () => {
-    await using registry = await startWith([]);
-    using proxy = await startProxy(registry.url);
-    await using page = await openUi(proxy.url);
-    const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /feed-.*js$/.test(name))`;
-    await expect.poll(() => page.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
-    proxy.failing = '/ui';
-    await endSharedWorker(page, proxy.url);
     await registerOne(registry, 'billing');
     await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
@@ -106,22 +49,6 @@ describeInBrowser('what a page shows', () => {
     await page.getByRole('link', { name: 'billing' }).click();
     await page.getByText(`curl -s '${proxy.url}/v1/services/billing/instances'`).waitFor();
     expect(page.errors).toEqual([]);
-  });
-
-  it('has its age if a part of it cannot be read, although the members respond', async () => {
-    await using registry = await startWith(instancesOf('billing', 1));
-    using proxy = await startProxy(registry.url);
-    await using page = await openUi(proxy.url);
-    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
-    proxy.failing = '/v1/overview';
-    await registerOne(registry, 'gateway');
-    await page.getByText('This page gets no new data.').waitFor();
-    await page.getByRole('heading', { name: /^\d+ s ago: 1 instance of 1 service\.$/ }).waitFor();
-    await using late = await openUi(proxy.url);
-    await late.getByText('This page appears when its data can be read again.').waitFor();
-    proxy.failing = 'none';
-    await headline(page, 'All services are up.', '2 instances of 2 services.').waitFor();
-    await page.getByText('Live from node-1').waitFor();
   });
 
   it('blames the network of a phone that has none, not the members', async () => {

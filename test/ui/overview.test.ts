@@ -175,18 +175,6 @@ describeInBrowser('the overview', () => {
     await headline(page, 'web is down. 0 of 2 instances are serving.').waitFor();
   });
 
-  it('still marks services of a large registry after their failed instances are removed', async () => {
-    const short = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
-    await using registry = await startWith([
-      ...['billing', 'shop', 'web'].flatMap((name) => instancesOf(name, 201)),
-      { name: 'web', id: 'failed', version: '1.0.0', interfaces, ttl: short },
-    ]);
-    await registry.advance(60_000);
-    await using page = await openUi(registry.url);
-    await page.getByText('201 of 202 instances are serving').waitFor();
-    expect(await page.locator('.strip span.warn').allTextContents()).toEqual(['web']);
-  });
-
   it('leads to the cluster if a member of the registry sends no heartbeat, and does not claim that it is removed', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     const overview = await registry.overview();
@@ -261,21 +249,6 @@ describeInBrowser('the overview', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('shows a removed instance as a problem for an hour, even if nothing else changes', async () => {
-    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
-    await using registry = await startWith(instancesOf('web', 2).map((web, i) => ({ ...web, ttl: i ? ttl : patient })));
-    await registry.advance(60_000);
-    await using page = await openUi(registry.url);
-    await page.getByText('1 of 2 instances is serving').waitFor();
-    for (let i = 0; i < 2; i++) {
-      await registry.advance(2_000_000);
-      await registry.heartbeat({ name: 'web', id: 'web-1' });
-    }
-    // Ends the long poll of the page.
-    await registry.advance(30_000);
-    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
-  });
-
   it('does not report that an instance is removed soon that is gone already', async () => {
     const ttl = { heartbeat_interval: 5, unhealthy_after: 10, remove_after: 20 };
     const leases = [ttl, { ...ttl, remove_after: 3_000 }];
@@ -333,19 +306,6 @@ describeInBrowser('the overview', () => {
     await page.reload();
     await page.locator('.problems').getByText('flapping', { exact: true }).first().waitFor();
     await page.getByText('At risk: web.').waitFor();
-  });
-
-  it('reports that a service breaks others if it fails after each start and none of its instances is left', async () => {
-    await using registry = await startWith(instancesOf('web', 1, { metadata: { dependencies: ['jobs'] } }));
-    for (let i = 0; i < 3; i++) {
-      await registry.advance(20_000);
-      await registry.register({ name: 'jobs', id: `worker-${i}`, version: '1.0.0', interfaces });
-      await registry.deregister({ name: 'jobs', id: `worker-${i}` });
-    }
-    await using page = await openUi(registry.url);
-    const problem = page.locator('.problems li', { hasText: 'jobs flapping' });
-    await problem.getByText('Breaks web.').waitFor();
-    expect(await problem.getByRole('link', { name: 'Show impact' }).getAttribute('href')).toMatch(/^#\/graph\/./);
   });
 
   it('lets problems stay where they are while the pointer is on one, so that a click opens the right service', async () => {

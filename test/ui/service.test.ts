@@ -2,13 +2,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
 import { withHttpLibraries } from '../harness/http-libraries.ts';
 import { outputOf, projectDirectory, runPython } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
+import { expectReadable } from './readable-table.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 
 /** The machine can be busy. */
@@ -28,25 +28,6 @@ const late = {
   interfaces: { REST: 'http://10.0.0.9:9000', MCP: 'http://10.0.0.9:9000/mcp' },
   ttl: { ...longLease, heartbeat_interval: 1, unhealthy_after: 2 },
 };
-
-/** Requires that the table of instances shows each text whole: inside its cell, and inside the table's section. */
-async function expectReadable(page: Page, texts: readonly string[]): Promise<void> {
-  const readable = () =>
-    page.locator('.service-instances').evaluate((section) =>
-      [...section.querySelectorAll<HTMLElement>('td:not([colspan])')]
-        .filter(
-          (cell) =>
-            cell.offsetWidth > 0 && cell.getBoundingClientRect().right <= section.getBoundingClientRect().right + 1,
-        )
-        .filter((cell) =>
-          [cell, ...cell.querySelectorAll('*')].every((each) => each.scrollWidth <= each.clientWidth + 1),
-        )
-        .map(({ textContent }) => textContent),
-    );
-  await expect
-    .poll(readable, { ...patience, message: `at ${page.viewportSize()?.width} px` })
-    .toEqual(expect.arrayContaining([...texts]));
-}
 
 describeInBrowser('the page of a service', () => {
   it('names the service if the address of the page has an invalid name', async () => {
@@ -249,33 +230,6 @@ describeInBrowser('the page of a service', () => {
     expect(divided).toEqual([]);
   });
 
-  it('shows long IDs and addresses whole, on windows of all widths', async () => {
-    const ids = ['p9zzt', 'x2k4q'].map((end) => `payment-gateway-production-eu-central-7d9f8c6b5d-${end}`);
-    await using registry = await startWith(
-      ids.map((id) => ({
-        name: 'payment-gateway',
-        id,
-        version: '2.14.0-rc.1',
-        interfaces: { REST: `http://${id}.payments.svc.cluster.local:8080` },
-        metadata: { region: 'eu-central-1' },
-        ttl: longLease,
-      })),
-    );
-    await using page = await openUi(registry.url, { path: `/services/payment-gateway?instance=${ids[0]}` });
-    await page.locator('dd', { hasText: 'payments.svc' }).waitFor();
-    for (const width of [1440, 1280, 1024, 800, 390]) {
-      await page.setViewportSize({ width, height: 800 });
-      await expectReadable(
-        page,
-        ids.flatMap((id) => [id, `${id}.payments.svc.cluster.local:8080`]),
-      );
-    }
-    await page.goto(`${registry.url}/ui/#/timeline`);
-    const [name = ''] = ids;
-    await registry.deregister({ name: 'payment-gateway', id: name });
-    await page.getByRole('link', { name, exact: true }).waitFor();
-  });
-
   it('shows every ID and address of a service with two environments, leaders and weights', async () => {
     const ids = [
       'billing-1',
@@ -311,23 +265,6 @@ describeInBrowser('the page of a service', () => {
       await expectReadable(page, [...ids, ...addresses, '25']);
     }
     await expectAccessible(page);
-  });
-
-  it('shows the end of each ID, which distinguishes instances, on windows of all widths', async () => {
-    const ids = ['a1b2c3d4', 'a1b2c3e5'].map((end) => `orchestrator-${end}`);
-    const interfaces = { REST: 'http://10.0.0.1:9000' };
-    await using registry = await startWith(
-      ids.map((id) => ({ name: 'orchestrator', id, version: '1.0.0', interfaces, ttl: longLease })),
-    );
-    await using page = await openUi(registry.url, { path: '/services/orchestrator' });
-    for (const width of [1440, 1130, 390, 360]) {
-      await page.setViewportSize({ width, height: 800 });
-      for (const id of ids) {
-        const button = page.getByRole('button', { name: id, exact: true });
-        const isCut = await button.evaluate(({ scrollWidth, clientWidth }) => scrollWidth > clientWidth + 1);
-        expect(isCut, `${id} at ${width} px`).toBe(false);
-      }
-    }
   });
 
   it('shows what happened to an instance that a link names and that is gone', async () => {

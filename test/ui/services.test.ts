@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
-
-type Ui = Awaited<ReturnType<typeof openUi>>;
+import { expectNames, rowsOf, type Ui } from './services-table.ts';
 
 const gateway = { version: '2.9.1', metadata: { owner: 'platform', dependencies: ['billing', 'mail'] } };
 
@@ -12,13 +11,6 @@ const fleet = [
   ...instancesOf('mail', 7, { metadata: { owner: 'platform', tags: ['core'] } }),
 ];
 
-/** The text of all cells, row by row. */
-function rowsOf(page: Ui): Promise<string[][]> {
-  return page
-    .locator('table.services tbody tr')
-    .evaluateAll((rows) => rows.map((row) => [...row.children].map((cell) => cell.textContent ?? '')));
-}
-
 /** Where the cells begin, and how wide they are. */
 function placesOf(page: Ui, cells: string): Promise<[number, number][]> {
   return page.locator(`table.services ${cells}`).evaluateAll((all) =>
@@ -27,10 +19,6 @@ function placesOf(page: Ui, cells: string): Promise<[number, number][]> {
       return [x, width];
     }),
   );
-}
-
-async function expectNames(page: Ui, ...names: readonly string[]): Promise<void> {
-  await expect.poll(async () => (await rowsOf(page)).map(([name]) => name), { timeout: 30_000 }).toEqual(names);
 }
 
 describeInBrowser('the services page', () => {
@@ -190,19 +178,6 @@ describeInBrowser('the services page', () => {
     await page.getByRole('cell', { name: '9', exact: true }).waitFor();
     await expectNames(page, 'pdf', 'mail', 'billing', 'gateway');
     await expectNames(page, 'pdf', 'gateway', 'mail', 'billing');
-  });
-
-  it('lets services that need attention stay where they are while others fail', async () => {
-    const needing = (name: string, dependency: string) =>
-      instancesOf(name, 1, { metadata: { dependencies: [dependency] } });
-    await using registry = await startWith(needing('web', 'mail'));
-    await using page = await openUi(registry.url, { path: '/services?status=attention' });
-    await expectNames(page, 'mail');
-    await page.getByRole('link', { name: 'mail', exact: true }).hover();
-    for (const instance of needing('shop', 'billing')) await registry.register(instance);
-    await expectNames(page, 'mail', 'billing');
-    await page.getByRole('heading', { level: 1 }).hover();
-    await expectNames(page, 'billing', 'mail');
   });
 
   it('shows the versions also at 200 % zoom', async () => {

@@ -10,6 +10,7 @@ import type { WatcherRecord } from '../../../src/model/overview.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { isLongRun } from '../../long-run.ts';
 import { type Backend, type Behaviour, startBackend } from './backend.ts';
 import { type Caller, grpcio, grpcJs, grpcurl, type StockClient } from './callers.ts';
 import { bootstrapFile, reaches, timeoutMs } from './setting.ts';
@@ -224,25 +225,28 @@ test('no call fails while the clients move from a killed member to another membe
   await cluster.ready();
 });
 
-test('after the registry has lost its data, clients keep their endpoints until the service registers again', async () => {
-  const name = 'kept';
-  await register(name, a);
-  const calls = callSteadily(name, lastingClients.map(callerOf));
-  await calls.reachOnly(a);
+test.runIf(isLongRun)(
+  'after the registry has lost its data, clients keep their endpoints until the service registers again',
+  async () => {
+    const name = 'kept';
+    await register(name, a);
+    const calls = callSteadily(name, lastingClients.map(callerOf));
+    await calls.reachOnly(a);
 
-  await Promise.all(runningMembers().map((member) => cluster.kill(member)));
-  await calls.reachOnly(a);
-  for (const { dataDirectory } of cluster.members) rmSync(dataDirectory, { recursive: true });
-  for (const member of [0, 1, 2]) cluster.startMember(member);
-  await cluster.ready();
-  expect((await cluster.get(0, `/v1/services/${name}`)).status).toBe(404);
-  const haveReturned = async () => (await membersWithStreams(name)).length >= lastingClients.length || undefined;
-  await waitFor(haveReturned, { timeoutMs, what: 'the clients to connect to the empty registry' });
-  // The change of another service must not end the wait for this service.
-  await register('other', c);
-  await calls.reachOnly(a);
+    await Promise.all(runningMembers().map((member) => cluster.kill(member)));
+    await calls.reachOnly(a);
+    for (const { dataDirectory } of cluster.members) rmSync(dataDirectory, { recursive: true });
+    for (const member of [0, 1, 2]) cluster.startMember(member);
+    await cluster.ready();
+    expect((await cluster.get(0, `/v1/services/${name}`)).status).toBe(404);
+    const haveReturned = async () => (await membersWithStreams(name)).length >= lastingClients.length || undefined;
+    await waitFor(haveReturned, { timeoutMs, what: 'the clients to connect to the empty registry' });
+    // The change of another service must not end the wait for this service.
+    await register('other', c);
+    await calls.reachOnly(a);
 
-  await register(name, b);
-  await calls.reachOnly(b);
-  expect(await calls.stop()).toEqual([]);
-});
+    await register(name, b);
+    await calls.reachOnly(b);
+    expect(await calls.stop()).toEqual([]);
+  },
+);
