@@ -9,23 +9,16 @@ import { patienceMs } from './test/harness/wait-for.ts';
 import { isLongRun } from './test/long-run.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { renamedEnvironments } from './test/renamed-environments.ts';
-import {
-  background,
-  core,
-  innerNodes,
-  isolated,
-  onEachNode,
-  onOuterNodes,
-  onRequest,
-  pathOf,
-  searches,
-} from './test/suites.ts';
+import { background, innerNodes, isolated, onEachNode, onOuterNodes } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
 
-const withProcesses = '{process,ui}/**/*';
-const withoutProcesses = ['*', '!(process|ui)/**/*'];
+const gateTests = 'test/**/*.gate.test.ts';
+const longTests = 'test/**/*.long.test.ts';
+
+const allTests = 'test/**/*.test.ts';
+const withProcesses = 'test/{process,ui}/**/*.test.ts';
 
 /**
  * Tests wait for about half of their time. With more workers, they would miss real timeouts, and their idle members would
@@ -64,18 +57,17 @@ const backgroundOptions = {
 
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
   plugins: [fastImports, renamedEnvironments],
-  test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
+  test: { name, include: [...include], exclude: [...exclude], ...options },
 });
 
 const isolatedProject = (files = isolated, options = {}) =>
   project('isolated', { ...unitOptions, ...options, isolate: true }, files);
 
-const filesOnRequest = onRequest.filter(({ titles }) => !titles).map(({ file }) => file);
-const titlesOnRequest = onRequest.flatMap(({ titles = [] }) => titles);
-const gate = {
-  testNamePattern: new RegExp(`^(?!.*(${titlesOnRequest.join('|')}))`, 's'),
-  reporters: ['default', new SlowestFiles()],
-};
+/** The tests that need no build, and that can share a worker. */
+const unitProject = (options: object, exclude: readonly string[] = []) =>
+  project('unit', options, [allTests], [withProcesses, ...isolated, ...exclude]);
+
+const reporters = ['default', new SlowestFiles()];
 
 /**
  * Playwright and the chaos tests use `AsyncLocalStorage`, which slows every later promise of their worker. So the tests
@@ -87,24 +79,22 @@ const afterOthers = { ...processOptions, sequence: { groupOrder: 1 } };
 function optionsOf(mode: string) {
   switch (mode) {
     case 'main':
-      return { ...gate, projects: [project('core', processOptions, core)] };
+      return { reporters, projects: [project('core', processOptions, [allTests], [gateTests, longTests])] };
     // This mode has the tests that the gate runs after `npm test`.
     case 'gate': {
-      const elsewhere = [...core, ...background, ...filesOnRequest];
       const maxWorkers = workers(1);
       return {
-        ...gate,
+        reporters,
         projects: [
-          project('unit', { ...processOptions, maxWorkers }, withoutProcesses, [...isolated, ...elsewhere]),
+          project('unit', { ...processOptions, maxWorkers }, [gateTests], [withProcesses, ...isolated, ...background]),
           isolatedProject(isolated, { maxWorkers }),
-          project('process', afterOthers, [withProcesses], elsewhere),
+          project('process', afterOthers, ['test/{process,ui}/**/*.gate.test.ts'], background),
         ],
       };
     }
     // This mode records no durations, because they depend on what else runs.
     case 'background':
       return {
-        testNamePattern: gate.testNamePattern,
         maxWorkers: availableParallelism(),
         teardownTimeout: backgroundLimitMs,
         projects: [project('background', backgroundOptions, background)],
@@ -122,22 +112,22 @@ function optionsOf(mode: string) {
     case 'long': {
       // Tests cannot see the mode, because projects do not inherit it.
       const env = { TEST_LONG: 'true' };
-      const unit = project('unit', { ...processOptions, env }, withoutProcesses, isolated);
+      const unit = unitProject({ ...processOptions, env });
       return { projects: [unit, isolatedProject(), project('process', { ...afterOthers, env }, [withProcesses])] };
     }
     // `npm run check` chooses among these tests, none of which needs a build.
     case 'quick':
       return {
         projects: [
-          project('unit', unitOptions, withoutProcesses, [...isolated, 'simulation/**/*', ...searches]),
+          unitProject(unitOptions, ['test/simulation/**', longTests]),
           isolatedProject(),
-          project('python', processOptions, ['process/python-{lint,stubs}']),
+          project('python', processOptions, ['test/process/python-{lint,stubs}.gate.test.ts']),
         ],
       };
-    default: {
-      const unit = project('unit', unitOptions, withoutProcesses, isolated);
-      return { projects: [unit, isolatedProject(), project('process', processOptions, [withProcesses])] };
-    }
+    default:
+      return {
+        projects: [unitProject(unitOptions), isolatedProject(), project('process', processOptions, [withProcesses])],
+      };
   }
 }
 

@@ -5,7 +5,6 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { onRequest, pathOf } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const parts = ['main', 'ui', 'process'];
@@ -17,10 +16,9 @@ async function filesOfMode(selection: string): Promise<string[]> {
 }
 
 test('each test file is in exactly one part of the gate, unless it runs only in the long checks', async () => {
-  const skipped = onRequest.filter(({ titles }) => !titles).map(({ file }) => pathOf(file));
   const expected = readdirSync(join(project, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
-    .filter((path) => path.endsWith('.test.ts') && !skipped.includes(path));
+    .filter((path) => path.endsWith('.test.ts') && !path.endsWith('.long.test.ts'));
   const runs = await Promise.all(
     ['main', 'background', 'gate --project unit --project isolated', 'gate test/ui/', 'gate test/process/'].map(
       filesOfMode,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { listChangedFiles } from '../scripts/check/changed-files.ts';
-import { nearbyTests } from '../scripts/check/nearby-tests.ts';
+import { nearbyTests, slowTests } from '../scripts/check/nearby-tests.ts';
 
 const tests = [
   'test/gate.test.ts',
@@ -38,6 +38,12 @@ test.each([
 ])('a change of %s runs %j and the tests of the structure', (file, expected) => {
   const paths = [...expected, 'structure/structure'].map((name) => `test/${name}.test.ts`);
   expect(nearbyTests([file], tests)).toEqual(paths.sort());
+});
+
+test('a slow test is left out, unless it has changed itself', () => {
+  const seconds = { 'test/a.test.ts': 29, 'test/b.test.ts': 30, 'test/c.test.ts': 90 };
+  const nearby = [...Object.keys(seconds), 'test/new.test.ts'];
+  expect(slowTests(['test/c.test.ts'], nearby, seconds)).toEqual(['test/b.test.ts']);
 });
 
 test('the changed files include the commits of a branch, but not the later commits of main', () => {

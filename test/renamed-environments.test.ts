@@ -1,26 +1,27 @@
 /** A separate environment has all that a standard one has, so the tests of the standard ones must pass with its name too. */
 
+import { join } from 'node:path';
 import { describe } from 'vitest';
 import { isLongRun } from './long-run.ts';
 
 const files = {
-  development: ['views/reach-of-clients', 'views/why/leaders'],
+  development: ['test/views/reach-of-clients.test.ts', 'test/views/why/leaders.test.ts'],
   // Most tests use staging as their second environment.
   staging: [
-    'api/selector/leader-of-production',
-    'registry/locks/elections',
-    'model/drains/guard',
-    'registry/drains/instance-drains',
-    'views/environments',
-    'views/verdict/states',
-    'views/verdict/facts',
-    'views/why/leaders',
-    ...(isLongRun ? ['member/service/guarded-drains'] : []),
+    'test/api/selector/leader-of-production.test.ts',
+    'test/registry/locks/elections.test.ts',
+    'test/model/drains/guard.test.ts',
+    'test/registry/drains/instance-drains.test.ts',
+    'test/views/environments.test.ts',
+    'test/views/verdict/states.test.ts',
+    'test/views/verdict/facts.test.ts',
+    'test/views/why/leaders.test.ts',
+    ...(isLongRun ? ['test/member/service/guarded-drains.test.ts'] : []),
   ],
 };
 
 for (const [name, paths] of Object.entries(files)) {
   describe.each(paths)(`%s, with ${name} renamed to staging-qa`, async (path) => {
-    await import(/* @vite-ignore */ `${import.meta.dirname}/${path}.test.ts?rename=${name}`);
+    await import(/* @vite-ignore */ `${join(import.meta.dirname, '..', path)}?rename=${name}`);
   });
 }

@@ -50,3 +50,20 @@ export function nearbyTests(changed: readonly string[], tests: readonly string[]
   const further = tests.filter((test) => prefixes.some((prefix) => test.startsWith(prefix)));
   return [...new Set([...chosen, ...further, ...always.flatMap(testsIn)])].sort();
 }
+
+/** A test file is slow if it takes at least this long in the gate. */
+const slowSeconds = 30;
+
+/**
+ * Returns the slow tests among `tests`, except those that have changed themselves.
+ * @param seconds how long each file takes in the gate, by its path
+ */
+export function slowTests(
+  changed: readonly string[],
+  tests: readonly string[],
+  seconds: Readonly<Record<string, number>>,
+): string[] {
+  return tests.filter(
+    (test) => (seconds[test] ?? 0) >= slowSeconds && !changed.includes(test) && !pythonTests.includes(test),
+  );
+}

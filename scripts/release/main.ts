@@ -57,14 +57,14 @@ async function dryRun(version: string): Promise<void> {
   const untestedLinux = linux.problem ?? whyNoDebianRoot();
   const docker = await findDockerHost();
   // The test of the containers builds the image, if necessary from a base image that it makes itself.
-  const tests = [
-    'package',
-    'wheel',
-    ...(docker.kind === 'none' ? [] : ['docker']),
-    ...(untestedLinux ? [] : ['linux-packages']),
+  const files = [
+    'test/process/package.test.ts',
+    'test/process/wheel.test.ts',
+    'test/process/wheel.long.test.ts',
+    ...(docker.kind === 'none' ? [] : ['test/process/docker.test.ts']),
+    ...(untestedLinux ? [] : ['test/process/linux-packages.test.ts']),
   ];
   const vitest = join(project, 'node_modules/vitest/vitest.mjs');
-  const files = tests.map((name) => `test/process/${name}.test.ts`);
   const child = spawn(process.execPath, [vitest, 'run', '--project', 'process', ...files], {
     cwd: project,
     env: { ...process.env, RELEASE_DIRECTORY: directory },

@@ -1,4 +1,7 @@
-"""A cache in an outage that is longer than its timers. ``test/client/discovery/long-outage.test.ts`` has the same cases."""
+"""A cache in an outage that is longer than its timers.
+
+``test/client/discovery/long-outage.test.ts`` has the same cases.
+"""
 
 import json
 import unittest
