@@ -1,4 +1,4 @@
-# Checks of the public protobuf files. test/proto/proto.test.ts runs them.
+# Checks of the public protobuf files. test/proto/proto.gate.test.ts runs them.
 version: v2
 modules:
   - path: proto

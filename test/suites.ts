@@ -9,15 +9,15 @@
  * their modules, which halves the time.
  */
 export const isolated: readonly string[] = [
-  'test/api/accepted-requests.test.ts',
-  'test/api/admission/stuck-clients.test.ts',
-  'test/client/grpc/grpc-lookup.test.ts',
-  'test/config/owner-races.test.ts',
-  'test/history/call-report-store.test.ts',
-  'test/member/backup/hanging-backup-disk.test.ts',
-  'test/probes/probe-process.test.ts',
-  'test/storage/disk-files.test.ts',
-  'test/transport/grpc/listen-address.test.ts',
+  'test/api/accepted-requests.gate.test.ts',
+  'test/api/admission/stuck-clients.gate.test.ts',
+  'test/client/grpc/grpc-lookup.gate.test.ts',
+  'test/config/owner-races.gate.test.ts',
+  'test/history/call-report-store.gate.test.ts',
+  'test/member/backup/hanging-backup-disk.gate.test.ts',
+  'test/probes/probe-process.gate.test.ts',
+  'test/storage/disk-files.gate.test.ts',
+  'test/transport/grpc/listen-address.gate.test.ts',
 ];
 
 /**
@@ -25,41 +25,41 @@ export const isolated: readonly string[] = [
  * socket, and depend neither on real time nor on the version of Node.js.
  */
 export const background: readonly string[] = [
-  'test/linearizability/random-histories.test.ts',
-  'test/model/sources/source-puts.test.ts',
-  'test/process/python-lint.test.ts',
-  'test/raft/fuzz.test.ts',
-  'test/raft/search/search.test.ts',
-  'test/registry/determinism.test.ts',
-  'test/registry/key-store.test.ts',
-  'test/registry/whole-state.test.ts',
-  'test/roster/days.test.ts',
-  'test/roster/flood.test.ts',
-  'test/simulation/fleet/seeds.test.ts',
-  'test/simulation/fleet/stories.test.ts',
-  'test/simulation/simulation.test.ts',
-  'test/views/verdict/histories.test.ts',
+  'test/linearizability/random-histories.gate.test.ts',
+  'test/model/sources/source-puts.gate.test.ts',
+  'test/process/python-lint.gate.test.ts',
+  'test/raft/fuzz.gate.test.ts',
+  'test/raft/search/search.gate.test.ts',
+  'test/registry/determinism.gate.test.ts',
+  'test/registry/key-store.gate.test.ts',
+  'test/registry/whole-state.gate.test.ts',
+  'test/roster/days.gate.test.ts',
+  'test/roster/flood.gate.test.ts',
+  'test/simulation/fleet/seeds.gate.test.ts',
+  'test/simulation/fleet/stories.gate.test.ts',
+  'test/simulation/simulation.gate.test.ts',
+  'test/views/verdict/histories.gate.test.ts',
 ];
 
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
 export const onEachNode: readonly string[] = [
-  'test/api/admission/node-internals.test.ts',
-  'test/api/admission/socket-turns.test.ts',
-  'test/api/admission/stuck-clients.test.ts',
-  'test/api/grpc/grpc-clients.test.ts',
-  'test/api/grpc/protocol/client-connection.test.ts',
-  'test/api/http/fast-path.test.ts',
-  'test/api/http/rest-connections.test.ts',
-  'test/api/rest/watch.test.ts',
-  'test/base/runtime/young-generation.test.ts',
-  'test/client/calls/calls.test.ts',
-  'test/client/fake-timers.test.ts',
-  'test/client/serve/refusal.test.ts',
-  'test/client/serve/shutdown.test.ts',
-  'test/model/stored/logged-registration.test.ts',
-  'test/transport/grpc/grpc-transport.test.ts',
+  'test/api/admission/node-internals.gate.test.ts',
+  'test/api/admission/socket-turns.gate.test.ts',
+  'test/api/admission/stuck-clients.gate.test.ts',
+  'test/api/grpc/grpc-clients.gate.test.ts',
+  'test/api/grpc/protocol/client-connection.gate.test.ts',
+  'test/api/http/fast-path.gate.test.ts',
+  'test/api/http/rest-connections.gate.test.ts',
+  'test/api/rest/watch.gate.test.ts',
+  'test/base/runtime/young-generation.gate.test.ts',
+  'test/client/calls/calls.gate.test.ts',
+  'test/client/fake-timers.gate.test.ts',
+  'test/client/serve/refusal.gate.test.ts',
+  'test/client/serve/shutdown.gate.test.ts',
+  'test/model/stored/logged-registration.gate.test.ts',
+  'test/transport/grpc/grpc-transport.gate.test.ts',
   'test/transport/peer-codec.test.ts',
-  'test/transport/tls/peer-tls.test.ts',
+  'test/transport/tls/peer-tls.gate.test.ts',
 ];
 
 /**
@@ -67,11 +67,11 @@ export const onEachNode: readonly string[] = [
  * long checks on every version.
  */
 export const onOuterNodes: readonly string[] = [
-  'test/api/grpc/grpc-clients.test.ts',
-  'test/api/http/fast-path.test.ts',
-  'test/base/runtime/young-generation.test.ts',
-  'test/client/calls/calls.test.ts',
-  'test/transport/grpc/grpc-transport.test.ts',
+  'test/api/grpc/grpc-clients.gate.test.ts',
+  'test/api/http/fast-path.gate.test.ts',
+  'test/base/runtime/young-generation.gate.test.ts',
+  'test/client/calls/calls.gate.test.ts',
+  'test/transport/grpc/grpc-transport.gate.test.ts',
   'test/transport/peer-codec.test.ts',
 ];
 

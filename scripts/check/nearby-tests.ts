@@ -12,7 +12,7 @@ const otherFolders: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** These tests of the Python client need no build. */
-export const pythonTests = ['test/process/python-lint.test.ts', 'test/process/python-stubs.test.ts'];
+export const pythonTests = ['test/process/python-lint.gate.test.ts', 'test/process/python-stubs.gate.test.ts'];
 
 /** Both clients pass the cases in `test/client-cases/`. Each row names files, and prefixes of the tests that they also run. */
 const furtherTests: readonly (readonly [RegExp, readonly string[]])[] = [

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 
 /*
  * Members and agents use undocumented parts of Node's sockets and HTTP server only in this file. Node has no public API
- * for any of them. `test/api/admission/node-internals.test.ts` checks each one on every supported version of Node.js.
+ * for any of them. `test/api/admission/node-internals.gate.test.ts` checks each one on every supported version of Node.js.
  */
 
 export type Emit = (event: string | symbol, ...values: unknown[]) => boolean;
@@ -77,7 +77,7 @@ interface SecureServer {
 /**
  * Lets a server accept the callers of an intermediate CA in its `ca`, until its context is replaced. The servers of
  * Node.js drop the option `allowPartialTrustChain`. If these internals change, such callers are refused,
- * which `test/agent/certificates.test.ts` notices.
+ * which `test/agent/certificates.gate.test.ts` notices.
  */
 export function trustIntermediates(server: Server): void {
   (server as SecureServer)._sharedCreds?.context?.setAllowPartialTrustChain?.();

@@ -1,4 +1,4 @@
-/** This file is the contract between an origin and the `SyncRunner`. `test/sync/contract.test.ts` checks each origin. */
+/** This file is the contract between an origin and the `SyncRunner`. `test/sync/contract.gate.test.ts` checks each origin. */
 
 import type { Facilities } from '../client/calls/facilities.ts';
 import type { InstanceKey } from '../model/service.ts';

@@ -32,7 +32,7 @@ const exists = (path: string, anchor?: string) =>
 
 const isBelow = (path: string, folders: readonly string[]) => folders.some((each) => `${path}/`.startsWith(`${each}/`));
 
-/** `test/process/package.test.ts` checks that the packed package has these files. */
+/** `test/process/package.long.test.ts` checks that the packed package has these files. */
 const packed: readonly string[] = JSON.parse(read('package.json')).files;
 
 test.each(documents)('the links of %s lead to files and sections that exist, even in the npm package', (document) => {

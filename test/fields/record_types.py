@@ -1,4 +1,4 @@
-"""Prints each public type of a response as JSON Schema, by its name, for ``python-records.test.ts``."""
+"""Prints each public type of a response as JSON Schema, by its name, for ``python-records.gate.test.ts``."""
 
 import json
 from typing import Any, Dict, Union, get_args, get_origin, get_type_hints

@@ -1,4 +1,4 @@
-"""Sends the samples of ``samples.ts`` through the Python clients and their test registry, for ``python.test.ts``."""
+"""Sends the samples of ``samples.ts`` through the Python clients and their test registry, for ``python.gate.test.ts``."""
 
 import asyncio
 import inspect

@@ -11,7 +11,7 @@ const read = (file: string) => readFileSync(join(project, file), 'utf8');
 
 /** Reads a file with the conformance suites or the stories that it runs, which have the titles of its tests. */
 function readWithSuites(file: string): string {
-  if (file.endsWith('/stories.test.ts'))
+  if (file.endsWith('/stories.gate.test.ts'))
     return read(file) + readdirSync(join(project, dirname(file), 'stories')).join();
   const suites = [...read(file).matchAll(/from '\.\/(conformance[\w-]*\.ts)'/g)];
   return read(file) + suites.map(([, suite = '']) => readWithSuites(join(dirname(file), suite))).join('');

@@ -7,7 +7,7 @@ import { connected, eventually, identityOf, Members, type World } from './world.
 /**
  * What every transport has to do.
  * @param makeWorld makes a fresh network for each test
- * @param usesTls connections of wrong members fail before they send a message; `peer-tls.test.ts` covers that
+ * @param usesTls connections of wrong members fail before they send a message; `peer-tls.gate.test.ts` covers that
  */
 export function describeTransport(name: string, makeWorld: () => Promise<World>, usesTls = false): void {
   describe(name, () => {

@@ -1,6 +1,6 @@
 """A cache in an outage that is longer than its timers.
 
-``test/client/discovery/long-outage.test.ts`` has the same cases.
+``test/client/discovery/long-outage.gate.test.ts`` has the same cases.
 """
 
 import json

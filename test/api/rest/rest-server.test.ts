@@ -6,7 +6,7 @@ import { startInFront, startInside } from '../servers.ts';
 import { restConformance } from './rest-conformance.ts';
 
 restConformance('inside a member', startInside);
-// In the gate, `fast-path.test.ts` shows that both paths respond alike.
+// In the gate, `fast-path.gate.test.ts` shows that both paths respond alike.
 if (isLongRun) restConformance('without the fast path', (settings) => startInside({ ...settings, hasFastPath: false }));
 // A gateway knows the revision and the leader only from the results of reads.
 restConformance('alone in front of a member', startInFront, [

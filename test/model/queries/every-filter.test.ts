@@ -18,7 +18,7 @@ const services = ['copied', 'plain', 'special', 'unsure'] as const;
 
 /**
  * Each case has a filter, and the only service that it selects. `include_environment` selects nothing, and is tested in
- * `test/api/selector/further-environments.test.ts`.
+ * `test/api/selector/further-environments.gate.test.ts`.
  */
 const cases: Record<
   Exclude<FilterParameter, 'include_environment'>,

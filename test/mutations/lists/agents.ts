@@ -8,7 +8,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/node/node-address.ts',
     search: 'this.#use(await this.#find())',
     replacement: 'false',
-    caughtBy: [{ test: 'test/agent/services/vouching.test.ts', named: 'follow the address' }],
+    caughtBy: [{ test: 'test/agent/services/vouching.gate.test.ts', named: 'follow the address' }],
   },
   {
     problem: null,
@@ -16,7 +16,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/saved-state.ts',
     search: 'stoppedMs < longStopMs',
     replacement: 'true',
-    caughtBy: [{ test: 'test/agent/services/vouching.test.ts', named: 'old results are' }],
+    caughtBy: [{ test: 'test/agent/services/vouching.gate.test.ts', named: 'old results are' }],
   },
   {
     problem: null,
@@ -24,7 +24,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/registrar.ts',
     search: '!slot.isOutdated(this.#host.instanceOf(slot.key))',
     replacement: 'true',
-    caughtBy: [{ test: 'test/agent/services/vouching.test.ts', named: 'no heartbeat revives' }],
+    caughtBy: [{ test: 'test/agent/services/vouching.gate.test.ts', named: 'no heartbeat revives' }],
   },
   {
     problem: null,
@@ -32,7 +32,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/registrar.ts',
     search: 'if (instance && isRefused) await',
     replacement: 'if (false) await',
-    caughtBy: [{ test: 'test/agent/services/vouching.test.ts', named: 'reach the accepted instance' }],
+    caughtBy: [{ test: 'test/agent/services/vouching.gate.test.ts', named: 'reach the accepted instance' }],
   },
   {
     problem: null,
@@ -40,7 +40,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/registrar.ts',
     search: ' || !isAccepted) throw',
     replacement: ') throw',
-    caughtBy: [{ test: 'test/agent/services/keeping.test.ts', named: 'never registers a definition' }],
+    caughtBy: [{ test: 'test/agent/services/keeping.gate.test.ts', named: 'never registers a definition' }],
   },
   {
     problem: null,
@@ -48,7 +48,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/host.ts',
     search: 'opened && isSameBoot ? currentResults',
     replacement: 'opened ? currentResults',
-    caughtBy: [{ test: 'test/agent/services/host-services.test.ts', named: 'no old result after a reboot' }],
+    caughtBy: [{ test: 'test/agent/services/host-services.gate.test.ts', named: 'no old result after a reboot' }],
   },
   {
     problem: null,
@@ -56,7 +56,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/services/probing.ts',
     search: 'void gone.then(',
     replacement: 'await gone.then(',
-    caughtBy: [{ test: 'test/agent/services/checks.test.ts', named: 'a script that cannot be killed' }],
+    caughtBy: [{ test: 'test/agent/services/checks.gate.test.ts', named: 'a script that cannot be killed' }],
   },
   {
     problem: null,
@@ -64,7 +64,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/forward/failover.ts',
     search: "outage === 'service_unavailable' ||",
     replacement: 'outage !== undefined ||',
-    caughtBy: [{ test: 'test/agent/forward/failover.test.ts', named: 'its outcome is unknown' }],
+    caughtBy: [{ test: 'test/agent/forward/failover.gate.test.ts', named: 'its outcome is unknown' }],
   },
   {
     problem: null,
@@ -88,7 +88,7 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/containers/states.ts',
     search: "if (Paused) return { status: 'critical'",
     replacement: "if (Paused) return { status: 'passing'",
-    caughtBy: [{ test: 'test/agent/containers/replay.test.ts', named: 'DNS and why follow each step' }],
+    caughtBy: [{ test: 'test/agent/containers/replay.gate.test.ts', named: 'DNS and why follow each step' }],
   },
   {
     problem: null,
@@ -96,6 +96,6 @@ export const agentMutations: readonly Mutation[] = [
     file: 'src/agent/containers/container-services.ts',
     search: 'if (port) this.#watch(service, port, container);',
     replacement: 'if (port) this.#unwatch(service.id);',
-    caughtBy: [{ test: 'test/agent/containers/port-watch.test.ts', named: 'gets traffic only while it listens' }],
+    caughtBy: [{ test: 'test/agent/containers/port-watch.gate.test.ts', named: 'gets traffic only while it listens' }],
   },
 ];

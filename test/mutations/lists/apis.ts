@@ -8,7 +8,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/xds/stream.ts',
     search: 'if (before?.names.size === names.size && [...names].every((name) => before.names.has(name))) return;',
     replacement: '',
-    caughtBy: [{ test: 'test/api/xds/stream.test.ts', named: 'an ACK gets none' }],
+    caughtBy: [{ test: 'test/api/xds/stream.gate.test.ts', named: 'an ACK gets none' }],
   },
   {
     problem: null,
@@ -16,7 +16,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/xds/stream.ts',
     search: '    this.#assignments.changed(service);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/api/xds/stream.test.ts', named: 'is sent when its content changes' }],
+    caughtBy: [{ test: 'test/api/xds/stream.gate.test.ts', named: 'is sent when its content changes' }],
   },
   {
     problem: null,
@@ -24,7 +24,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/xds/stream.ts',
     search: 'if (nonce === this.#lastAnswered) this.#assignments.sendAgain();',
     replacement: '',
-    caughtBy: [{ test: 'test/api/xds/envoy.test.ts', named: 'repeats an acknowledgement' }],
+    caughtBy: [{ test: 'test/api/xds/envoy.gate.test.ts', named: 'repeats an acknowledgement' }],
   },
   {
     problem: null,
@@ -32,7 +32,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/xds/messages.ts',
     search: '[{ endpoint, load_balancing_weight: { value } }]',
     replacement: '[{ endpoint }]',
-    caughtBy: [{ test: 'test/api/xds/envoy.test.ts', named: 'endpoints have their weights' }],
+    caughtBy: [{ test: 'test/api/xds/envoy.gate.test.ts', named: 'endpoints have their weights' }],
   },
   {
     problem: null,
@@ -40,7 +40,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/xds/stream.ts',
     search: "else call.signal.addEventListener('abort', aborted, { once: true });",
     replacement: '',
-    caughtBy: [{ test: 'test/api/xds/stream.test.ts', named: 'its deletion ends the stream' }],
+    caughtBy: [{ test: 'test/api/xds/stream.gate.test.ts', named: 'its deletion ends the stream' }],
   },
   {
     problem: null,
@@ -64,7 +64,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/access/audit-trail.ts',
     search: '/^[a-z0-9.-]{1,31}$/i.test(target)',
     replacement: "target !== ''",
-    caughtBy: [{ test: 'test/api/access/audit.test.ts', named: 'not a secret that was sent' }],
+    caughtBy: [{ test: 'test/api/access/audit.gate.test.ts', named: 'not a secret that was sent' }],
   },
   {
     problem: null,
@@ -72,7 +72,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/server/sign-in/openid-client.ts',
     search: 'new URLSearchParams(response), state)',
     replacement: 'new URLSearchParams(response), oauth.skipStateCheck)',
-    caughtBy: [{ test: 'test/server/sign-in/sign-in.test.ts', named: 'refuses another state' }],
+    caughtBy: [{ test: 'test/server/sign-in/sign-in.gate.test.ts', named: 'refuses another state' }],
   },
   {
     problem: null,
@@ -80,7 +80,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/server/sign-in/openid-client.ts',
     search: "['authorization_endpoint', 'token_endpoint'] as const",
     replacement: "['token_endpoint'] as const",
-    caughtBy: [{ test: 'test/server/sign-in/sign-in.test.ts', named: 'a script as its login page' }],
+    caughtBy: [{ test: 'test/server/sign-in/sign-in.gate.test.ts', named: 'a script as its login page' }],
   },
   {
     problem: null,
@@ -88,7 +88,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/api/sign-in/routes.ts',
     search: "if (!needsTls || 'encrypted' in call.arrival.socket) return service;",
     replacement: 'if (service) return service;',
-    caughtBy: [{ test: 'test/server/sign-in/sign-in.test.ts', named: 'needs TLS on a secure member' }],
+    caughtBy: [{ test: 'test/server/sign-in/sign-in.gate.test.ts', named: 'needs TLS on a secure member' }],
   },
   {
     problem: null,
@@ -96,7 +96,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/cli/apply/default-ids.ts',
     search: '!kept.has(lookup)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/cli/commands/instances/apply.test.ts', named: 'another tag' }],
+    caughtBy: [{ test: 'test/cli/commands/instances/apply.gate.test.ts', named: 'another tag' }],
   },
   {
     problem: null,
@@ -104,7 +104,7 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/cli/apply/running-programs.ts',
     search: 'if (before.permanent || (',
     replacement: 'if (true || (',
-    caughtBy: [{ test: 'test/cli/commands/instances/apply.test.ts', named: 'record of a running program' }],
+    caughtBy: [{ test: 'test/cli/commands/instances/apply.gate.test.ts', named: 'record of a running program' }],
   },
   {
     problem: null,
@@ -112,6 +112,6 @@ export const apiMutations: readonly Mutation[] = [
     file: 'src/member/service/listed-names.ts',
     search: '? native : distinct;\n  }',
     replacement: '? distinct : distinct;\n  }',
-    caughtBy: [{ test: 'test/api/consul/distinct-names.test.ts', named: 'a stored service keeps its name' }],
+    caughtBy: [{ test: 'test/api/consul/distinct-names.gate.test.ts', named: 'a stored service keeps its name' }],
   },
 ];

@@ -60,6 +60,6 @@ export const checkMutations: readonly Mutation[] = [
     file: 'src/member/checks/check-keeper.ts',
     search: '!this.#mayBeCutOff() && ',
     replacement: '',
-    caughtBy: [{ test: 'test/member/checks/check-keeper.test.ts' }],
+    caughtBy: [{ test: 'test/member/checks/check-keeper.gate.test.ts' }],
   },
 ];

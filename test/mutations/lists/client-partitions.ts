@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const ofAgent = 'test/agent/memory/after-cut.test.ts';
+const ofAgent = 'test/agent/memory/after-cut.gate.test.ts';
 
 /** Faults of callers that are cut off from the registry, or that have just reached it again. */
 export const clientPartitionMutations: readonly Mutation[] = [
@@ -10,7 +10,9 @@ export const clientPartitionMutations: readonly Mutation[] = [
     file: 'src/client/discovery/awaited-instances.ts',
     search: 'countsAsCut(cut)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/client/discovery/long-outage.test.ts', named: 'waits only for the silent instances' }],
+    caughtBy: [
+      { test: 'test/client/discovery/long-outage.gate.test.ts', named: 'waits only for the silent instances' },
+    ],
   },
   {
     problem: null,

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const stories = { test: 'test/simulation/fleet/stories.test.ts', named: 'keeps the promises' };
-const calls = { test: 'test/simulation/fleet/calls.test.ts' };
+const stories = { test: 'test/simulation/fleet/stories.gate.test.ts', named: 'keeps the promises' };
+const calls = { test: 'test/simulation/fleet/calls.gate.test.ts' };
 
 /** Reports and calls that disagree with what really runs. The judge of the simulated fleet must find each of them. */
 export const fleetMutations: readonly Mutation[] = [
@@ -204,7 +204,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/verdict/call-past.ts',
     search: 'if (earlier.sinceMs >= sinceMs) continue;',
     replacement: 'if (earlier) continue;',
-    caughtBy: [{ test: 'test/views/why/failing-calls.test.ts', named: 'stays through a hotfix' }],
+    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'stays through a hotfix' }],
   },
   {
     problem: null,
@@ -212,7 +212,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/verdict/call-past.ts',
     search: 'if (hasGrown(earlier, latest)) break;',
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/failing-calls.test.ts', named: 'is steady at a site' }],
+    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'is steady at a site' }],
   },
   {
     problem: null,
@@ -220,7 +220,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/model/causes/call-reports.ts',
     search: 'one.calledIn === other.calledIn',
     replacement: 'true',
-    caughtBy: [{ test: 'test/views/why/failing-calls.test.ts', named: 'another environment' }],
+    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'another environment' }],
   },
   {
     problem: null,
@@ -228,7 +228,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/failing-calls.ts',
     search: '!hadAnswers || ',
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/failing-calls.test.ts', named: 'nobody had called' }],
+    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'nobody had called' }],
   },
   {
     problem: null,
@@ -244,7 +244,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/facts/instances.ts',
     search: 'const claim = failures.every(',
     replacement: 'const claim = failures.slice(0, 0).every(',
-    caughtBy: [{ test: 'test/views/why/seen.test.ts', named: 'misses its heartbeats' }],
+    caughtBy: [{ test: 'test/views/why/seen.gate.test.ts', named: 'misses its heartbeats' }],
   },
   {
     problem: null,

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const ofState = 'test/registry/further-environments.test.ts';
-const ofVerdicts = 'test/views/verdict/previews.test.ts';
+const ofVerdicts = 'test/views/verdict/previews.gate.test.ts';
 
 /** Separate environments and previews in the state machine and in the reports. */
 export const furtherEnvironmentMutations: readonly Mutation[] = [

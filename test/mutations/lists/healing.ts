@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'healing' } as const;
 const core = { test: 'test/raft/generations.test.ts' };
-const member = { test: 'test/member/membership/healing.test.ts' };
+const member = { test: 'test/member/membership/healing.gate.test.ts' };
 
 /** Standbys, replicas, and members that rejoin. */
 export const healingMutations: readonly Mutation[] = [
@@ -124,6 +124,6 @@ export const healingMutations: readonly Mutation[] = [
     file: 'src/member/service/guarded-drains.ts',
     search: '<= caughtUpIndex) throw',
     replacement: '<= 0) throw',
-    caughtBy: [{ test: 'test/member/service/guarded-drains.test.ts', named: 'the last response' }],
+    caughtBy: [{ test: 'test/member/service/guarded-drains.gate.test.ts', named: 'the last response' }],
   },
 ];

@@ -1,6 +1,6 @@
 import type { Catcher, Mutation } from '../mutation.ts';
 
-const caughtBy: readonly Catcher[] = [{ test: 'test/visibility/property.test.ts' }];
+const caughtBy: readonly Catcher[] = [{ test: 'test/visibility/property.gate.test.ts' }];
 
 /** These bugs show that the property of visibility finds different ways in which a hidden instance can get out. */
 export const hiddenInstanceMutations: readonly Mutation[] = [

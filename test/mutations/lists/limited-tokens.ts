@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const caughtIn = (file: string) => [{ test: `test/api/access/limited-readers/${file}.test.ts` }];
+const caughtIn = (file: string) => [{ test: `test/api/access/limited-readers/${file}.gate.test.ts` }];
 
 /** The limit of a token that may read only some services. */
 export const limitedTokenMutations: readonly Mutation[] = [

@@ -8,7 +8,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/server/security/keys-of-rules.ts',
     search: 'sets.has(set)',
     replacement: 'Boolean(set)',
-    caughtBy: [{ test: 'test/server/security/jwt/key-sources.test.ts', named: 'exactly the rules that list its key' }],
+    caughtBy: [
+      { test: 'test/server/security/jwt/key-sources.gate.test.ts', named: 'exactly the rules that list its key' },
+    ],
   },
   {
     problem: null,
@@ -16,7 +18,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/consul/views.ts',
     search: 'body: inOwnMemory(body)',
     replacement: 'body',
-    caughtBy: [{ test: 'test/api/accepted-requests.test.ts', named: 'no accepted request spoils' }],
+    caughtBy: [{ test: 'test/api/accepted-requests.gate.test.ts', named: 'no accepted request spoils' }],
   },
   {
     problem: null,
@@ -32,7 +34,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/listeners/host-check.ts',
     search: 'headers.origin !== undefined && !safeMethods.has(method)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/api/host-check.test.ts', named: 'rejects the writes of pages' }],
+    caughtBy: [{ test: 'test/api/host-check.gate.test.ts', named: 'rejects the writes of pages' }],
   },
   {
     problem: null,
@@ -40,7 +42,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/listeners/host-check.ts',
     search: 'if (isWriteOfPage || this.#isOnLoopback)',
     replacement: 'if (isWriteOfPage)',
-    caughtBy: [{ test: 'test/api/host-check.test.ts', named: 'rejects reads and writes under' }],
+    caughtBy: [{ test: 'test/api/host-check.gate.test.ts', named: 'rejects reads and writes under' }],
   },
   {
     problem: null,
@@ -48,7 +50,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/call.ts',
     search: 'if (refusal) throw refusal;',
     replacement: '',
-    caughtBy: [{ test: 'test/api/access.test.ts', named: 'cannot be changed over gRPC' }],
+    caughtBy: [{ test: 'test/api/access.gate.test.ts', named: 'cannot be changed over gRPC' }],
   },
   {
     problem: null,
@@ -56,7 +58,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/heartbeats.ts',
     search: 'return !refusal;',
     replacement: 'return true;',
-    caughtBy: [{ test: 'test/api/access.test.ts', named: 'cannot be changed over gRPC' }],
+    caughtBy: [{ test: 'test/api/access.gate.test.ts', named: 'cannot be changed over gRPC' }],
   },
   {
     problem: null,
@@ -64,7 +66,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/self-registration.ts',
     search: '{ ...this.#target, lease_id: this.#leaseId }',
     replacement: 'this.#target',
-    caughtBy: [{ test: 'test/member/self-registration.test.ts', named: 'does not renew a record that somebody else' }],
+    caughtBy: [
+      { test: 'test/member/self-registration.gate.test.ts', named: 'does not renew a record that somebody else' },
+    ],
   },
   {
     problem: null,
@@ -72,7 +76,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/self-registration.ts',
     search: '    this.#mayBeListed = true;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/self-registration.test.ts', named: 'while its registration is under way' }],
+    caughtBy: [{ test: 'test/member/self-registration.gate.test.ts', named: 'while its registration is under way' }],
   },
   {
     problem: null,
@@ -82,11 +86,11 @@ export const limitMutations: readonly Mutation[] = [
     replacement: 'Number.POSITIVE_INFINITY) continue;',
     caughtBy: [
       {
-        test: 'test/api/admission/held-memory.test.ts',
+        test: 'test/api/admission/held-memory.gate.test.ts',
         named: 'keeps its places for requests until its connection is closed',
       },
       {
-        test: 'test/api/admission/held-memory.test.ts',
+        test: 'test/api/admission/held-memory.gate.test.ts',
         named: 'a REST client that does not read its responses is cut off',
       },
     ],
@@ -97,7 +101,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/held-memory.ts',
     search: 'if (this.#bytes > this.#maxBytes) this.#makeRoom();',
     replacement: '',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'from many of its connections at once' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'from many of its connections at once' }],
   },
   {
     problem: null,
@@ -105,7 +109,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/held-memory.ts',
     search: '(1 + bytes / bytesPerTimeout)',
     replacement: '1',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'which is longer for a long response' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'which is longer for a long response' }],
   },
   {
     problem: null,
@@ -113,7 +117,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/held-memory.ts',
     search: '[...this.bySocket()].reverse()',
     replacement: 'this.bySocket()',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'that has waited longest' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'that has waited longest' }],
   },
   {
     problem: null,
@@ -121,7 +125,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/calls.ts',
     search: '      call.setWaitingResponse(0);\n',
     replacement: '      call.close();\n',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'keeps its places for requests until' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'keeps its places for requests until' }],
   },
   {
     problem: null,
@@ -129,7 +133,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/protocol/server-call.ts',
     search: 'this.#reader.waitingBytes + ownBytes',
     replacement: 'ownBytes',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'a gRPC message that is not complete' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'a gRPC message that is not complete' }],
   },
   {
     problem: null,
@@ -138,7 +142,10 @@ export const limitMutations: readonly Mutation[] = [
     search: '        call.setWaitingBytes(bytes);\n',
     replacement: '',
     caughtBy: [
-      { test: 'test/api/admission/held-memory.test.ts', named: 'does not take too much memory in thousands of parts' },
+      {
+        test: 'test/api/admission/held-memory.gate.test.ts',
+        named: 'does not take too much memory in thousands of parts',
+      },
     ],
   },
   {
@@ -148,8 +155,8 @@ export const limitMutations: readonly Mutation[] = [
     search: '!memory.hasRoom(this.#client, more)',
     replacement: 'memory.taken + more > memory.total',
     caughtBy: [
-      { test: 'test/api/admission/budget.test.ts', named: 'get room as in a model' },
-      { test: 'test/api/admission/places.test.ts', named: 'one client gets only its share' },
+      { test: 'test/api/admission/budget.gate.test.ts', named: 'get room as in a model' },
+      { test: 'test/api/admission/places.gate.test.ts', named: 'one client gets only its share' },
     ],
   },
   {
@@ -158,7 +165,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/http/event-stream.ts',
     search: 'await unlessStuck(this.#drained())',
     replacement: 'await this.#drained()',
-    caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'a watch over REST ends' }],
+    caughtBy: [{ test: 'test/api/admission/stuck-clients.gate.test.ts', named: 'a watch over REST ends' }],
   },
   {
     problem: null,
@@ -166,7 +173,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/http/event-stream.ts',
     search: 'if (!socket?.writable || writableLength === 0) return;',
     replacement: 'return;',
-    caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'leaves a little unread' }],
+    caughtBy: [{ test: 'test/api/admission/stuck-clients.gate.test.ts', named: 'leaves a little unread' }],
   },
   {
     problem: null,
@@ -174,7 +181,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/watch-stream.ts',
     search: 'await unlessStuck(taken)',
     replacement: 'await taken',
-    caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'a watch over gRPC ends' }],
+    caughtBy: [{ test: 'test/api/admission/stuck-clients.gate.test.ts', named: 'a watch over gRPC ends' }],
   },
   {
     problem: null,
@@ -182,7 +189,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/rest/server.ts',
     search: '    if (payload instanceof Readable) reply.raw.setTimeout(stuckMs);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'the connection of a long REST response' }],
+    caughtBy: [
+      { test: 'test/api/admission/stuck-clients.gate.test.ts', named: 'the connection of a long REST response' },
+    ],
   },
   {
     problem: null,
@@ -190,7 +199,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/budget.ts',
     search: 'if (!this.#waiting.has(client) && this.#memory.hasRoom(client, bytes)) return',
     replacement: 'if (client) return',
-    caughtBy: [{ test: 'test/api/admission/budget.test.ts', named: 'get room as in a model' }],
+    caughtBy: [{ test: 'test/api/admission/budget.gate.test.ts', named: 'get room as in a model' }],
   },
   {
     problem: null,
@@ -198,7 +207,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/budgeted-call.ts',
     search: '      if (this.isClosed && !this.isWorking) end();\n',
     replacement: '',
-    caughtBy: [{ test: 'test/api/admission/places.test.ts', named: 'waited longer than its call' }],
+    caughtBy: [{ test: 'test/api/admission/places.gate.test.ts', named: 'waited longer than its call' }],
   },
   {
     problem: null,
@@ -206,7 +215,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/service/response-memory.ts',
     search: 'const bytesPerReference = 16;',
     replacement: 'const bytesPerReference = 0;',
-    caughtBy: [{ test: 'test/member/service/watching.test.ts', named: 'counts the memory of its topics' }],
+    caughtBy: [{ test: 'test/member/service/watching.gate.test.ts', named: 'counts the memory of its topics' }],
   },
   {
     problem: null,
@@ -214,7 +223,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/status/member-reports.ts',
     search: 'smallest = Math.min(smallest, report.heapLimitBytes)',
     replacement: 'smallest = Math.max(smallest, report.heapLimitBytes)',
-    caughtBy: [{ test: 'test/member/status/local-cluster.test.ts', named: 'the smallest heap' }],
+    caughtBy: [{ test: 'test/member/status/local-cluster.gate.test.ts', named: 'the smallest heap' }],
   },
   {
     problem: null,
@@ -246,7 +255,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/history/event-history.ts',
     search: ' || (count > 1 && this.#bytes > this.#maxBytes)',
     replacement: '',
-    caughtBy: [{ test: 'test/history/event-history.test.ts', named: 'take too much memory' }],
+    caughtBy: [{ test: 'test/history/event-history.gate.test.ts', named: 'take too much memory' }],
   },
   {
     problem: null,
@@ -262,7 +271,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/connections.ts',
     search: 'if (this.#bySocket.size >= this.#limit) {',
     replacement: 'if (this.#bySocket.size >= Number.POSITIVE_INFINITY) {',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'connections beyond the limit' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'connections beyond the limit' }],
   },
   {
     problem: null,
@@ -270,7 +279,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/connections.ts',
     search: 'countOf(each) > countOf(greediest)',
     replacement: 'countOf(each) < countOf(greediest)',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'replace the longest idle one' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'replace the longest idle one' }],
   },
   {
     problem: null,
@@ -279,7 +288,9 @@ export const limitMutations: readonly Mutation[] = [
     search:
       'if (idle || countOf(greediest) <= Math.max(this.#limit * manyOfLimit, 2 * countOf(newcomer))) return idle;',
     replacement: 'if (idle) return idle;',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'are refused when all others are in use' }],
+    caughtBy: [
+      { test: 'test/api/admission/held-memory.gate.test.ts', named: 'are refused when all others are in use' },
+    ],
   },
   {
     problem: null,
@@ -287,7 +298,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/connections.ts',
     search: '    const [busy] = greediest.busy;\n    return busy;\n',
     replacement: '    return undefined;\n',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'in use by a client with many' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'in use by a client with many' }],
   },
   {
     problem: null,
@@ -295,7 +306,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/connection-limit.ts',
     search: 'const shareOfPort = 0.3;',
     replacement: 'const shareOfPort = 0.5;',
-    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'leave files for the database' }],
+    caughtBy: [{ test: 'test/api/admission/held-memory.gate.test.ts', named: 'leave files for the database' }],
   },
   {
     problem: null,
@@ -335,7 +346,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/call.ts',
     search: '      client: this.client,\n      arrivedMs,\n',
     replacement: '      client: this.client,\n',
-    caughtBy: [{ test: 'test/api/admission/request-turns.test.ts', named: 'keeps the time of its arrival' }],
+    caughtBy: [{ test: 'test/api/admission/request-turns.gate.test.ts', named: 'keeps the time of its arrival' }],
   },
   {
     problem: null,
@@ -343,7 +354,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/call.ts',
     search: 'if (!this.isWorking) this.#release();',
     replacement: 'this.#release();',
-    caughtBy: [{ test: 'test/api/admission/places.test.ts', named: 'whose deadline has passed keeps its place' }],
+    caughtBy: [{ test: 'test/api/admission/places.gate.test.ts', named: 'whose deadline has passed keeps its place' }],
   },
   {
     problem: null,
@@ -351,7 +362,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/config/option-rules.ts',
     search: "values['request-timeout-ms'] + values['leader-wait-ms'] <= requestMemoryMs",
     replacement: 'true',
-    caughtBy: [{ test: 'test/config/options.test.ts', named: 'can outlive the memory of repeated writes' }],
+    caughtBy: [{ test: 'test/config/options.gate.test.ts', named: 'can outlive the memory of repeated writes' }],
   },
   {
     problem: null,
@@ -359,7 +370,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/server/gateway/gateway-calls.ts',
     search: '    this.#pauses.rejectOldWrite(options.arrivedMs);\n    const result = await super.register',
     replacement: '    const result = await super.register',
-    caughtBy: [{ test: 'test/cli/commands/cluster/serve.test.ts', named: 'may have waited while it was paused' }],
+    caughtBy: [{ test: 'test/cli/commands/cluster/serve.gate.test.ts', named: 'may have waited while it was paused' }],
   },
   {
     problem: null,
@@ -399,7 +410,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/base/runtime/scheduler.ts',
     search: '.sort((a, b) => a.usedMs - b.usedMs)',
     replacement: '',
-    caughtBy: [{ test: 'test/base/runtime/scheduler.test.ts', named: 'is shared by time' }],
+    caughtBy: [{ test: 'test/base/runtime/scheduler.gate.test.ts', named: 'is shared by time' }],
   },
   {
     problem: null,
@@ -407,7 +418,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/protocol/server-call.ts',
     search: "run('release'",
     replacement: "run('receive'",
-    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'gives all back' }],
+    caughtBy: [{ test: 'test/api/admission/socket-turns.gate.test.ts', named: 'gives all back' }],
   },
   {
     problem: null,
@@ -415,7 +426,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/admission/socket-turns.ts',
     search: 'lines.get(socket)?.release();',
     replacement: '',
-    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'is not kept by its request' }],
+    caughtBy: [{ test: 'test/api/admission/socket-turns.gate.test.ts', named: 'is not kept by its request' }],
   },
   {
     problem: null,
@@ -423,7 +434,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/protocol/client-connection.ts',
     search: '!destroyed || areLastCalls',
     replacement: '!destroyed',
-    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'is served after' }],
+    caughtBy: [{ test: 'test/api/admission/socket-turns.gate.test.ts', named: 'is served after' }],
   },
   {
     problem: null,
@@ -431,7 +442,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/status/local-cluster.ts',
     search: 'const state = await this.#context.wholeState();',
     replacement: 'const state = this.#context.state;',
-    caughtBy: [{ test: 'test/member/status/local-cluster.test.ts', named: 'hashes the state after an entry' }],
+    caughtBy: [{ test: 'test/member/status/local-cluster.gate.test.ts', named: 'hashes the state after an entry' }],
   },
   {
     problem: null,
@@ -448,7 +459,7 @@ export const limitMutations: readonly Mutation[] = [
     search: 'while (rest.length > 0 && processScheduler.hasTime())',
     replacement: 'while (rest.length > 0)',
     caughtBy: [
-      { test: 'test/api/grpc/protocol/client-connection.test.ts', named: 'thousands of requests in one packet' },
+      { test: 'test/api/grpc/protocol/client-connection.gate.test.ts', named: 'thousands of requests in one packet' },
     ],
   },
   {
@@ -457,7 +468,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/calls.ts',
     search: '    this.call.setWaitingResponse(0);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/api/grpc/protocol/http2-attacks.test.ts', named: 'errors that a client does not read' }],
+    caughtBy: [
+      { test: 'test/api/grpc/protocol/http2-attacks.gate.test.ts', named: 'errors that a client does not read' },
+    ],
   },
   {
     problem: null,
@@ -465,7 +478,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/http2/connection.ts',
     search: 'if (stream) this.#closeStream(stream);\n    this.#resets.take();',
     replacement: 'if (stream) this.#closeStream(stream);',
-    caughtBy: [{ test: 'test/http2/connection.test.ts', named: 'cancelled requests' }],
+    caughtBy: [{ test: 'test/http2/connection.gate.test.ts', named: 'cancelled requests' }],
   },
   {
     problem: null,
@@ -473,7 +486,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/http2/sender.ts',
     search: 'if (++this.#controlFrames > maxControlFrames) {',
     replacement: 'if (this.#controlFrames < 0) {',
-    caughtBy: [{ test: 'test/http2/connection.test.ts', named: 'whose responses are not read takes little memory' }],
+    caughtBy: [
+      { test: 'test/http2/connection.gate.test.ts', named: 'whose responses are not read takes little memory' },
+    ],
   },
   {
     problem: null,
@@ -481,7 +496,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/http2/sender.ts',
     search: 'if (this.#canSend(stream) && !this.#needsWindow(stream)) this.#sendFrame(stream);',
     replacement: 'this.#sendFrame(stream);',
-    caughtBy: [{ test: 'test/http2/connection.test.ts', named: 'while it waits for the socket' }],
+    caughtBy: [{ test: 'test/http2/connection.gate.test.ts', named: 'while it waits for the socket' }],
   },
   {
     problem: null,
@@ -489,7 +504,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/http2/hpack/decoder.ts',
     search: 'return bytes <= maxBytes ? fields : null;',
     replacement: 'return fields;',
-    caughtBy: [{ test: 'test/http2/hpack.test.ts', named: 'fields beyond the limit' }],
+    caughtBy: [{ test: 'test/http2/hpack.gate.test.ts', named: 'fields beyond the limit' }],
   },
   {
     problem: null,
@@ -497,7 +512,9 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/member/status/local-cluster.ts',
     search: "role: 'waiting', reachable: true };",
     replacement: '};',
-    caughtBy: [{ test: 'test/member/status/local-cluster.test.ts', named: 'take part in no cluster yet as waiting' }],
+    caughtBy: [
+      { test: 'test/member/status/local-cluster.gate.test.ts', named: 'take part in no cluster yet as waiting' },
+    ],
   },
   {
     problem: null,
@@ -513,7 +530,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/http/fast-path/recognize.ts',
     search: ' || headers[known.name] !== undefined',
     replacement: '',
-    caughtBy: [{ test: 'test/api/http/fast-path.test.ts', named: 'the fast path leaves to Fastify' }],
+    caughtBy: [{ test: 'test/api/http/fast-path.gate.test.ts', named: 'the fast path leaves to Fastify' }],
   },
   {
     problem: null,
@@ -521,7 +538,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/http/fast-path/connection.ts',
     search: 'hosts.check(request);',
     replacement: '',
-    caughtBy: [{ test: 'test/api/http/fast-path.test.ts', named: 'the fast path responds like Fastify' }],
+    caughtBy: [{ test: 'test/api/http/fast-path.gate.test.ts', named: 'the fast path responds like Fastify' }],
   },
   {
     problem: null,
@@ -529,7 +546,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/http/fast-path/connection.ts',
     search: 'request.call.setWaitingResponse(body.length);',
     replacement: '',
-    caughtBy: [{ test: 'test/api/http/fast-path.test.ts', named: 'if its client does not read' }],
+    caughtBy: [{ test: 'test/api/http/fast-path.gate.test.ts', named: 'if its client does not read' }],
   },
   {
     problem: null,

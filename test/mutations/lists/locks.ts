@@ -53,7 +53,7 @@ export const lockMutations: readonly Mutation[] = [
     file: 'src/registry/locks/session-table.ts',
     search: 'delayMs > 0 ? this.#counters.leaseMs + delayMs : null',
     replacement: 'null',
-    caughtBy: [{ test: 'test/api/consul/sessions.test.ts', named: 'leave a lock delay' }],
+    caughtBy: [{ test: 'test/api/consul/sessions.gate.test.ts', named: 'leave a lock delay' }],
   },
   {
     problem: null,
@@ -61,7 +61,7 @@ export const lockMutations: readonly Mutation[] = [
     file: 'src/api/operations/session-calls.ts',
     search: 'return { node, nodeChecks, checks };',
     replacement: 'return { node, nodeChecks, checks: [] };',
-    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
+    caughtBy: [{ test: 'test/api/consul/nodes.gate.test.ts', named: 'a silent node loses' }],
   },
   {
     problem: null,
@@ -69,7 +69,7 @@ export const lockMutations: readonly Mutation[] = [
     file: 'src/api/operations/consul-agent.ts',
     search: 'refuseTakenName(hosted, holder, this.#services.registry, this.#caller.identity);',
     replacement: 'refuseTakenName(hosted, holder && undefined, this.#services.registry, this.#caller.identity);',
-    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
+    caughtBy: [{ test: 'test/api/consul/nodes.gate.test.ts', named: 'a silent node loses' }],
   },
   {
     problem: null,
@@ -77,7 +77,7 @@ export const lockMutations: readonly Mutation[] = [
     file: 'src/registry/taken-node-names.ts',
     search: 'leaseId === holder.leaseId ||',
     replacement: 'leaseId === undefined || leaseId === holder.leaseId ||',
-    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'only one of two simultaneous claims' }],
+    caughtBy: [{ test: 'test/api/consul/nodes.gate.test.ts', named: 'only one of two simultaneous claims' }],
   },
   {
     problem: null,

@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const bothPaths = { test: 'test/registry/routine-changes.test.ts' };
 const released = { test: 'test/registry/released-results.test.ts', named: 'many restarts of routine instances' };
-const ofHistory = (named: string) => ({ test: 'test/history/mass-restarts.test.ts', named });
+const ofHistory = (named: string) => ({ test: 'test/history/mass-restarts.gate.test.ts', named });
 
 /** The short cuts for routine instances, and the changes that the history omits after a mass restart. */
 export const massRestartMutations: readonly Mutation[] = [

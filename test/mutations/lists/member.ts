@@ -9,7 +9,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'if (message.lastLogIndex >= founding.firstIndex) ',
     replacement: '',
     caughtBy: [
-      { test: 'test/member/backup/backup.test.ts', named: 'do not begin without it' },
+      { test: 'test/member/backup/backup.gate.test.ts', named: 'do not begin without it' },
       { simulatorSeeds: 10, from: restoringFrom },
     ],
   },
@@ -73,7 +73,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/start-up.ts',
     search: 'incarnation: random.hex(32)',
     replacement: "incarnation: '0'.repeat(32)",
-    caughtBy: [{ test: 'test/member/start-up.test.ts', named: 'node id reuse:' }],
+    caughtBy: [{ test: 'test/member/start-up.gate.test.ts', named: 'node id reuse:' }],
   },
   {
     problem: 23,
@@ -81,7 +81,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/start-up.ts',
     search: '  if (founders.length > 0) return opened;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/start-up.test.ts', named: 'membership persistence:' }],
+    caughtBy: [{ test: 'test/member/start-up.gate.test.ts', named: 'membership persistence:' }],
   },
   {
     problem: 25,
@@ -138,7 +138,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/log/replicated-log.ts',
     search: '  if (log.isFarBehind) return false;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/log/lag-detector.test.ts', named: 'a member that gets no entries' }],
+    caughtBy: [{ test: 'test/member/log/lag-detector.gate.test.ts', named: 'a member that gets no entries' }],
   },
   {
     problem: 30,
@@ -146,7 +146,9 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/log/lag-detector.ts',
     search: 'return isClusterWorking && ',
     replacement: 'return ',
-    caughtBy: [{ test: 'test/member/log/lag-detector.test.ts', named: 'a member that is far behind answers again' }],
+    caughtBy: [
+      { test: 'test/member/log/lag-detector.gate.test.ts', named: 'a member that is far behind answers again' },
+    ],
   },
   {
     problem: 30,
@@ -154,7 +156,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/log/replicated-log.ts',
     search: 'return log.caughtUpAtMs !== null || log.stored.isUsable;',
     replacement: 'return true;',
-    caughtBy: [{ test: 'test/member/service/local-registry.test.ts', named: 'reads before catch-up:' }],
+    caughtBy: [{ test: 'test/member/service/local-registry.gate.test.ts', named: 'reads before catch-up:' }],
   },
   {
     problem: 30,
@@ -162,7 +164,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/log/stored-state.ts',
     search: 'return this.#isOffered && !this.#isFromFuture && !this.#isTooOld;',
     replacement: 'return this.#isOffered && !this.#isFromFuture;',
-    caughtBy: [{ test: 'test/member/log/stored-state.test.ts', named: 'refuses data that is 25 hours old' }],
+    caughtBy: [{ test: 'test/member/log/stored-state.gate.test.ts', named: 'refuses data that is 25 hours old' }],
   },
   {
     problem: 30,
@@ -170,7 +172,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/log/stored-state.ts',
     search: 'this.#hasWaited && this.#exclusion === null &&',
     replacement: 'this.#hasWaited &&',
-    caughtBy: [{ test: 'test/member/log/stored-state.test.ts', named: 'refuses if it was removed' }],
+    caughtBy: [{ test: 'test/member/log/stored-state.gate.test.ts', named: 'refuses if it was removed' }],
   },
   {
     problem: 30,
@@ -178,7 +180,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/status/diagnosis.ts',
     search: "if (caughtUpAtMs === null) return finding('catching-up', [self], slowLeader);",
     replacement: 'if (caughtUpAtMs === null) return null;',
-    caughtBy: [{ test: 'test/member/status/local-cluster.test.ts', named: 'reads before catch-up:' }],
+    caughtBy: [{ test: 'test/member/status/local-cluster.gate.test.ts', named: 'reads before catch-up:' }],
   },
   {
     problem: 30,
@@ -226,7 +228,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/history/archive/event-archive.ts',
     search: 'last.revision === this.missingRevision && ',
     replacement: '',
-    caughtBy: [{ test: 'test/history/archive/history-copier.test.ts' }],
+    caughtBy: [{ test: 'test/history/archive/history-copier.gate.test.ts' }],
   },
   {
     problem: null,
@@ -234,7 +236,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/storage/files.ts',
     search: 'if (damagedTable) await this.discardDatabase();',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/leveldb-tables.test.ts', named: 'is reset' }],
+    caughtBy: [{ test: 'test/storage/leveldb-tables.gate.test.ts', named: 'is reset' }],
   },
   {
     problem: 34,
@@ -314,7 +316,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/registry/command-executor.ts',
     search: 'if (crossing) return',
     replacement: 'if (false) return',
-    caughtBy: [{ test: 'test/api/access/nodes/through-agent.test.ts', named: 'from other live nodes' }],
+    caughtBy: [{ test: 'test/api/access/nodes/through-agent.gate.test.ts', named: 'from other live nodes' }],
   },
   {
     problem: null,
@@ -342,7 +344,7 @@ export const memberMutations: readonly Mutation[] = [
     search: '    if (tombstone) {',
     replacement: '    if (tombstone === null) {',
     caughtBy: [
-      { test: 'test/member/service/local-registry.test.ts', named: 'late heartbeat:' },
+      { test: 'test/member/service/local-registry.gate.test.ts', named: 'late heartbeat:' },
       { simulatorSeeds: 30 },
     ],
   },
@@ -352,7 +354,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/readiness.ts',
     search: "!== 'stale') return this.catchUp(options);",
     replacement: "!== 'stale') return Promise.resolve();",
-    caughtBy: [{ test: 'test/member/service/local-registry.test.ts', named: 'empty list after restart:' }],
+    caughtBy: [{ test: 'test/member/service/local-registry.gate.test.ts', named: 'empty list after restart:' }],
   },
   {
     problem: 37,
@@ -361,7 +363,7 @@ export const memberMutations: readonly Mutation[] = [
     search: '    for (const watch of this.#watches) watch.moveTo(watch.position);\n',
     replacement: '',
     caughtBy: [
-      { test: 'test/member/service/watch-hub.test.ts', named: 'lost watch event' },
+      { test: 'test/member/service/watch-hub.gate.test.ts', named: 'lost watch event' },
       { simulatorSeeds: 30, world: 'faults' },
     ],
   },
@@ -371,7 +373,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watching.ts',
     search: 'isBehind || state.hasReached(position) ? undefined : true',
     replacement: 'undefined',
-    caughtBy: [{ test: 'test/member/service/watching.test.ts', named: 'with the revision of another cluster' }],
+    caughtBy: [{ test: 'test/member/service/watching.gate.test.ts', named: 'with the revision of another cluster' }],
   },
   {
     problem: 37,
@@ -380,7 +382,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'let quietSinceMs =',
     replacement: 'watch.moveTo(from ?? this.#context.state.position.revision); let quietSinceMs =',
     caughtBy: [
-      { test: 'test/member/service/watching.test.ts', named: 'of the present state misses nothing' },
+      { test: 'test/member/service/watching.gate.test.ts', named: 'of the present state misses nothing' },
       { simulatorSeeds: 30 },
     ],
   },
@@ -390,7 +392,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch.ts',
     search: '    this.#hub.setWaiting(this, this.#due !== null);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts' }, { simulatorSeeds: 30 }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts' }, { simulatorSeeds: 30 }],
   },
   {
     problem: 38,
@@ -398,7 +400,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch-hub.ts',
     search: 'for (const topic of topicsOf(event)) {',
     replacement: 'for (const topic of topicsOf(event) && this.#waiting.keys()) {',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts', named: 'watch fan-out' }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts', named: 'watch fan-out' }],
   },
   {
     problem: 38,
@@ -406,7 +408,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch.ts',
     search: '    if (!concerns(event, this.filter)) return false;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts' }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts' }],
   },
   {
     problem: 37,
@@ -414,7 +416,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch.ts',
     search: '    if (event.revision <= this.#position) return false;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts' }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts' }],
   },
   {
     problem: 37,
@@ -422,7 +424,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch.ts',
     search: 'Math.max(this.#position, this.#hub.offeredRevision, revisions.at(-1) ?? 0)',
     replacement: 'this.#hub.history.recent.lastRevision',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts' }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts' }],
   },
   {
     problem: 38,
@@ -430,7 +432,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watch.ts',
     search: ' && this.#due.length < this.#hub.queuedEvents',
     replacement: '',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts' }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts' }],
   },
   {
     problem: null,
@@ -439,7 +441,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'return { ...answer, value: { instances: records, total, next }, ',
     replacement:
       'return { ...answer, revision: this.#context.state.position.revision, value: { instances: records, total, next }, ',
-    caughtBy: [{ test: 'test/member/service/local-registry.test.ts', named: 'shows the list of its revision' }],
+    caughtBy: [{ test: 'test/member/service/local-registry.gate.test.ts', named: 'shows the list of its revision' }],
   },
   {
     problem: 37,
@@ -447,7 +449,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watching.ts',
     search: "    yield { type: 'synced', revision };",
     replacement: "    yield { type: 'synced', revision: this.#context.state.position.revision };",
-    caughtBy: [{ test: 'test/member/service/watching.test.ts', named: 'takes several turns misses nothing' }],
+    caughtBy: [{ test: 'test/member/service/watching.gate.test.ts', named: 'takes several turns misses nothing' }],
   },
   {
     problem: null,
@@ -455,7 +457,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watching.ts',
     search: 'if (!watch.isBehind) await waiter.wait(untilMs);',
     replacement: 'if (!watch.isBehind) return;',
-    caughtBy: [{ test: 'test/member/service/watching.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
+    caughtBy: [{ test: 'test/member/service/watching.gate.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
   },
   {
     problem: null,
@@ -463,7 +465,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/watching.ts',
     search: 'if (!watch.isBehind) await waiter.wait(untilMs);',
     replacement: 'await new Promise<void>((resolve) => void this.#context.facilities.clock.after(leftMs, resolve));',
-    caughtBy: [{ test: 'test/member/service/watching.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
+    caughtBy: [{ test: 'test/member/service/watching.gate.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
   },
   {
     problem: null,
@@ -471,7 +473,10 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/heartbeats.ts',
     search: 'return { renewed: targets.length - failed.length, failed: [...malformed, ...failed] };',
     replacement: 'return { renewed: targets.length, failed: [] };',
-    caughtBy: [{ test: 'test/member/service/local-registry.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
+    caughtBy: [
+      { test: 'test/member/service/local-registry.gate.test.ts' },
+      { simulatorSeeds: 20, from: laterClientsFrom },
+    ],
   },
   {
     problem: null,
@@ -575,7 +580,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/api/grpc/heartbeat-stream.ts',
     search: '    isIdle = false;\n',
     replacement: '    isIdle = false;\n    Object.assign(stream, { last: requests });\n',
-    caughtBy: [{ test: 'test/api/grpc/heartbeat-stream.test.ts', named: 'holds no batch' }],
+    caughtBy: [{ test: 'test/api/grpc/heartbeat-stream.gate.test.ts', named: 'holds no batch' }],
   },
   {
     problem: null,
@@ -617,7 +622,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/peer-server.ts',
     search: 'let sender = tls ? certifiedName(call) : null;',
     replacement: 'let sender: string | null = tls && null;',
-    caughtBy: [{ test: 'test/transport/tls/peer-tls.test.ts', named: 'rejects a member that' }],
+    caughtBy: [{ test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'rejects a member that' }],
   },
   {
     problem: null,
@@ -625,7 +630,9 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/peer-listener.ts',
     search: 'rejectUnauthorized: true',
     replacement: 'rejectUnauthorized: false',
-    caughtBy: [{ test: 'test/transport/tls/peer-tls.test.ts', named: 'in the handshake, and logs each cause once' }],
+    caughtBy: [
+      { test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'in the handshake, and logs each cause once' },
+    ],
   },
   {
     problem: null,
@@ -633,7 +640,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/peer-listener.ts',
     search: 'b.length - a.length',
     replacement: '0',
-    caughtBy: [{ test: 'test/transport/tls/peer-tls.test.ts', named: 'while another host opens connections' }],
+    caughtBy: [{ test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'while another host opens connections' }],
   },
   {
     problem: null,
@@ -642,7 +649,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'if (problem) return checked(problem);',
     replacement: '',
     caughtBy: [
-      { test: 'test/transport/tls/peer-tls.test.ts', named: 'closes a connection that begins with a message' },
+      { test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'closes a connection that begins with a message' },
     ],
   },
   {
@@ -651,7 +658,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/transport/tls/server-names.ts',
     search: 'this.#used.add(nonce)',
     replacement: 'this.#used.delete(nonce)',
-    caughtBy: [{ test: 'test/transport/tls/peer-tls.test.ts', named: 'before it sends a certificate' }],
+    caughtBy: [{ test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'before it sends a certificate' }],
   },
   {
     problem: null,
@@ -660,8 +667,8 @@ export const memberMutations: readonly Mutation[] = [
     search: 'if (this.#bytesLeft < 0) exceeded();\n      else ',
     replacement: '',
     caughtBy: [
-      { test: 'test/transport/tls/peer-tls.test.ts', named: 'reads no long handshake' },
-      { test: 'test/transport/tls/peer-tls.test.ts', named: 'sends a chain of certificates' },
+      { test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'reads no long handshake' },
+      { test: 'test/transport/tls/peer-tls.gate.test.ts', named: 'sends a chain of certificates' },
     ],
   },
   {
@@ -671,7 +678,10 @@ export const memberMutations: readonly Mutation[] = [
     search: 'subject.CN === peer',
     replacement: 'subject.CN !== undefined',
     caughtBy: [
-      { test: 'test/transport/tls/peer-tls.test.ts', named: 'a member sends nothing to a server with the certificate' },
+      {
+        test: 'test/transport/tls/peer-tls.gate.test.ts',
+        named: 'a member sends nothing to a server with the certificate',
+      },
     ],
   },
   {
@@ -680,7 +690,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/config/logger.ts',
     search: 'return pino(options, destination ?? standardLog());',
     replacement: 'return destination ? pino(options, destination) : pino(options);',
-    caughtBy: [{ test: 'test/config/log-output.test.ts', named: 'while the disk of its log is full' }],
+    caughtBy: [{ test: 'test/config/log-output.gate.test.ts', named: 'while the disk of its log is full' }],
   },
   {
     problem: null,
@@ -689,7 +699,7 @@ export const memberMutations: readonly Mutation[] = [
     search: ' && (lag ?? 0) <= maxLag',
     replacement: ' && (lag ?? 0) >= 0',
     caughtBy: [
-      { test: 'test/member/status/local-cluster.test.ts', named: 'does not count a voter that is far behind' },
+      { test: 'test/member/status/local-cluster.gate.test.ts', named: 'does not count a voter that is far behind' },
     ],
   },
   {
@@ -699,7 +709,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'excludeNetwork: true',
     replacement: 'excludeNetwork: false',
     caughtBy: [
-      { test: 'test/api/admission/held-memory.test.ts', named: 'without looking up the names of connected hosts' },
+      { test: 'test/api/admission/held-memory.gate.test.ts', named: 'without looking up the names of connected hosts' },
     ],
   },
   {
@@ -708,7 +718,9 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/cli/terminal/stop-signals.ts',
     search: "      if (name === 'SIGHUP' && !hasTerminal) return;\n",
     replacement: '',
-    caughtBy: [{ test: 'test/cli/commands/cluster/serve.test.ts', named: 'do not include SIGHUP without a terminal' }],
+    caughtBy: [
+      { test: 'test/cli/commands/cluster/serve.gate.test.ts', named: 'do not include SIGHUP without a terminal' },
+    ],
   },
   {
     problem: null,
@@ -757,7 +769,7 @@ export const memberMutations: readonly Mutation[] = [
     search: 'return next > last ? next : last + numbersAfterBackup + (next % numbersAfterBackup);',
     replacement: 'return next;',
     caughtBy: [
-      { test: 'test/member/backup/backup.test.ts', named: 'with a clock that was ahead' },
+      { test: 'test/member/backup/backup.gate.test.ts', named: 'with a clock that was ahead' },
       { simulatorSeeds: 20, from: restoringFrom },
     ],
   },
@@ -775,6 +787,6 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/membership/operator-requests.ts',
     search: '    await this.#parts.registry.catchUp();\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/membership/operator-requests.test.ts', named: 'a member that joins' }],
+    caughtBy: [{ test: 'test/member/membership/operator-requests.gate.test.ts', named: 'a member that joins' }],
   },
 ];

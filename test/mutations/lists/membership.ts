@@ -67,7 +67,7 @@ export const membershipMutations: readonly Mutation[] = [
     search: 'if (old === null) continue;\n      if (isMember(membership, old)) {',
     replacement: 'if (old !== null && isMember(membership, old)) {',
     // A learner reports as soon as it knows the leader, so the simulator rarely has one that is caught up before.
-    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'before it has reported' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.gate.test.ts', named: 'before it has reported' }],
   },
   {
     problem: null,
@@ -100,6 +100,6 @@ export const membershipMutations: readonly Mutation[] = [
     search: '} else if (this.#isSafeWithout(remove, status)) {',
     replacement: '} else {',
     // In the simulator, the entry that the others have to store before a removal hides this bug.
-    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'too few to continue' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.gate.test.ts', named: 'too few to continue' }],
   },
 ];

@@ -44,7 +44,7 @@ export const operationMutations: readonly Mutation[] = [
     search: ' && peer.matchIndex >= this.#committed.earlier',
     replacement: '',
     // In the simulator, the entry that the others have to store before a removal hides this bug.
-    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'responds and stores nothing' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.gate.test.ts', named: 'responds and stores nothing' }],
   },
   {
     problem: null,
@@ -53,7 +53,7 @@ export const operationMutations: readonly Mutation[] = [
     search: 'stableIndex >= this.#committed.earlier;',
     replacement: 'true;',
     // In the simulator, the entry that the others have to store before a removal hides this bug.
-    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'whose own disk hangs' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.gate.test.ts', named: 'whose own disk hangs' }],
   },
   {
     problem: null,
@@ -63,7 +63,7 @@ export const operationMutations: readonly Mutation[] = [
     replacement:
       '      if (JSON.stringify(command.registration) === JSON.stringify(instance.registration)) return toRecord(instance);\n      const result = await this.#submit(',
     caughtBy: [
-      { test: 'test/member/service/local-registry.test.ts', named: 'undoes no newer one when it arrives again' },
+      { test: 'test/member/service/local-registry.gate.test.ts', named: 'undoes no newer one when it arrives again' },
     ],
   },
   {
@@ -72,7 +72,9 @@ export const operationMutations: readonly Mutation[] = [
     file: 'src/member/log/pending-writes.ts',
     search: 'isOtherAttempt(command, row.command)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/member/service/repeated-update.test.ts', named: 'a late copy of an earlier attempt' }],
+    caughtBy: [
+      { test: 'test/member/service/repeated-update.gate.test.ts', named: 'a late copy of an earlier attempt' },
+    ],
   },
   {
     problem: null,

@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.ts';
 const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
 const slowDisks = { simulatorSeeds: 20, world: 'slow-disk' } as const;
 const slowFollower = { test: 'test/member/leases/slow-follower.test.ts' };
-const backlog = { test: 'test/base/runtime/backlog.test.ts' };
+const backlog = { test: 'test/base/runtime/backlog.gate.test.ts' };
 
 /** Heartbeats that wait before the log. */
 export const overloadMutations: readonly Mutation[] = [

@@ -1,6 +1,6 @@
 import type { Catcher, Mutation } from '../mutation.ts';
 
-const searchWith = (named: string): readonly Catcher[] => [{ test: 'test/raft/search/search.test.ts', named }];
+const searchWith = (named: string): readonly Catcher[] => [{ test: 'test/raft/search/search.gate.test.ts', named }];
 
 /** These bugs test the budgets of the search of all Raft states: a budget that is too small misses its bug. */
 export const raftSearchMutations: readonly Mutation[] = [

@@ -597,7 +597,7 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/peer-connection.ts',
     search: '    if (refused) this.#events.refused(error.details);\n',
     replacement: '    if (refused) this.#events.refused(error.details);\n    else this.#events.exited();\n',
-    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'reports that a process has ended' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.gate.test.ts', named: 'reports that a process has ended' }],
   },
   {
     problem: null,
@@ -621,7 +621,7 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/member/member.ts',
     search: 'if (failure instanceof DataLossError) {',
     replacement: "if (failure.name === 'none') {",
-    caughtBy: [{ test: 'test/member/membership/restored-directory.test.ts' }],
+    caughtBy: [{ test: 'test/member/membership/restored-directory.gate.test.ts' }],
   },
   {
     problem: null,
@@ -645,7 +645,7 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/probe.ts',
     search: 'if (isIP(address.host) !== 0) limit(connectTimeoutMs);\n  else ',
     replacement: 'limit(connectTimeoutMs);\n  ',
-    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'takes longer to look up' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.gate.test.ts', named: 'takes longer to look up' }],
   },
   {
     problem: null,
@@ -653,7 +653,7 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/transport/grpc/peer-connection.ts',
     search: 'this.#connect(reached)',
     replacement: 'this.#connect(address)',
-    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'takes longer to look up' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.gate.test.ts', named: 'takes longer to look up' }],
   },
   {
     problem: null,

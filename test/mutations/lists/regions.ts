@@ -10,7 +10,9 @@ export const regionMutations: readonly Mutation[] = [
     file: 'src/model/selector/selector.ts',
     search: 'environment !== undefined && wanted.some((each) => each !== environment)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/api/selector/staging-token.test.ts', named: 'production fails over to the peer region' }],
+    caughtBy: [
+      { test: 'test/api/selector/staging-token.gate.test.ts', named: 'production fails over to the peer region' },
+    ],
   },
   {
     problem: null,

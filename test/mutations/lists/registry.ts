@@ -8,7 +8,7 @@ export const registryMutations: readonly Mutation[] = [
     search: '(isDated || isFinal(command, result))',
     replacement: 'isFinal(command, result)',
     caughtBy: [
-      { test: 'test/member/service/guarded-drains.test.ts', named: 'one outcome' },
+      { test: 'test/member/service/guarded-drains.gate.test.ts', named: 'one outcome' },
       { simulatorSeeds: 10, world: 'drains' },
     ],
   },
@@ -19,7 +19,7 @@ export const registryMutations: readonly Mutation[] = [
     search: 'draining: { serves: false, countsTowardsMinimum: false',
     replacement: 'draining: { serves: false, countsTowardsMinimum: true',
     caughtBy: [
-      { test: 'test/member/service/guarded-drains.test.ts', named: 'of fifty drains' },
+      { test: 'test/member/service/guarded-drains.gate.test.ts', named: 'of fifty drains' },
       { simulatorSeeds: 10, world: 'drains' },
     ],
   },
@@ -152,7 +152,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/history/event-history.ts',
     search: 'if (revision !== this.lastRevision + 1)',
     replacement: 'if (revision <= this.lastRevision)',
-    caughtBy: [{ test: 'test/history/event-history.test.ts' }],
+    caughtBy: [{ test: 'test/history/event-history.gate.test.ts' }],
   },
   {
     problem: 37,
@@ -160,7 +160,10 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/history/event-history.ts',
     search: 'return revision >= this.#startRevision && revision <= this.lastRevision;',
     replacement: 'return revision <= this.lastRevision;',
-    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts', named: 'lost watch event' }, { simulatorSeeds: 30 }],
+    caughtBy: [
+      { test: 'test/member/service/watch-hub.gate.test.ts', named: 'lost watch event' },
+      { simulatorSeeds: 30 },
+    ],
   },
   {
     problem: 37,
@@ -168,7 +171,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/history/watching.ts',
     search: 'return previous !== null && matchesHeader(previous, filter);',
     replacement: 'return false;',
-    caughtBy: [{ test: 'test/history/watching.test.ts' }, { simulatorSeeds: 30 }],
+    caughtBy: [{ test: 'test/history/watching.gate.test.ts' }, { simulatorSeeds: 30 }],
   },
   {
     problem: 38,
@@ -176,7 +179,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/history/watching.ts',
     search: 'if (services !== undefined) return',
     replacement: 'if (services?.length === 0) return',
-    caughtBy: [{ test: 'test/history/watching.test.ts', named: 'watch fan-out' }],
+    caughtBy: [{ test: 'test/history/watching.gate.test.ts', named: 'watch fan-out' }],
   },
   {
     problem: 38,
@@ -184,7 +187,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/base/memoize.ts',
     search: 'let made = memory.get(key);',
     replacement: 'let made: V | undefined;',
-    caughtBy: [{ test: 'test/history/watching.test.ts' }],
+    caughtBy: [{ test: 'test/history/watching.gate.test.ts' }],
   },
   {
     problem: null,
@@ -250,7 +253,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/model/stored/metadata-interner.ts',
     search: 'Object.keys(others).length > 0',
     replacement: '!others',
-    caughtBy: [{ test: 'test/model/stored/metadata-interner.test.ts' }],
+    caughtBy: [{ test: 'test/model/stored/metadata-interner.gate.test.ts' }],
   },
   {
     problem: null,
@@ -258,7 +261,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/base/recent-map.ts',
     search: 'this.#newerWeight + weight > this.#half',
     replacement: 'this.#newerWeight < 0',
-    caughtBy: [{ test: 'test/base/recent-map.test.ts' }],
+    caughtBy: [{ test: 'test/base/recent-map.gate.test.ts' }],
   },
   {
     problem: null,
@@ -291,7 +294,7 @@ export const registryMutations: readonly Mutation[] = [
     search: // biome-ignore lint/suspicious/noTemplateCurlyInString: This is a quote of the source.
       '  await verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/member/backup/later-release.test.ts' }],
+    caughtBy: [{ test: 'test/member/backup/later-release.gate.test.ts' }],
   },
   {
     problem: null,
@@ -315,7 +318,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/registry/keys/key-transaction.ts',
     search: '(current?.modifyIndex ?? 0) === step.index',
     replacement: 'step.index === 0 || current?.modifyIndex === step.index',
-    caughtBy: [{ test: 'test/registry/key-store.test.ts' }],
+    caughtBy: [{ test: 'test/registry/key-store.gate.test.ts' }],
   },
   {
     problem: null,
@@ -323,7 +326,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/registry/keys/key-transaction.ts',
     search: 'this.#undo.splice(0).reverse()',
     replacement: 'this.#undo.splice(0)',
-    caughtBy: [{ test: 'test/registry/key-store.test.ts' }],
+    caughtBy: [{ test: 'test/registry/key-store.gate.test.ts' }],
   },
   {
     problem: null,
@@ -331,6 +334,6 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/registry/keys/key-transaction.ts',
     search: "current && current.modifyIndex !== step.index ? 'stale' : this.#delete(query)",
     replacement: 'this.#delete(query)',
-    caughtBy: [{ test: 'test/registry/key-store.test.ts' }],
+    caughtBy: [{ test: 'test/registry/key-store.gate.test.ts' }],
   },
 ];

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const story = (name: string): Mutation['caughtBy'] => [
-  { test: 'test/simulation/fleet/stories.test.ts', named: `restart-${name}` },
+  { test: 'test/simulation/fleet/stories.gate.test.ts', named: `restart-${name}` },
 ];
 
 /** Safe restarts of instances and nodes. */
@@ -12,7 +12,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/model/drains/guard.ts',
     search: 'instances.filter((each) => isLocalIn(each, environment))',
     replacement: 'instances.filter(isLocal)',
-    caughtBy: [{ test: 'test/model/drains/guard.test.ts' }],
+    caughtBy: [{ test: 'test/model/drains/guard.gate.test.ts' }],
   },
   {
     problem: null,
@@ -20,7 +20,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/model/drains/servers.ts',
     search: 'life.fromMs <= untilMs || ',
     replacement: '',
-    caughtBy: [{ test: 'test/registry/drains/servers.test.ts' }],
+    caughtBy: [{ test: 'test/registry/drains/servers.gate.test.ts' }],
   },
   {
     problem: null,
@@ -28,7 +28,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/instance-drains.ts',
     search: 'withDrain(own && heldOnlyBy(own, []), drain)',
     replacement: 'own',
-    caughtBy: [{ test: 'test/registry/drains/servers.test.ts' }],
+    caughtBy: [{ test: 'test/registry/drains/servers.gate.test.ts' }],
   },
   {
     problem: null,
@@ -36,7 +36,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/followed-process.ts',
     search: 'lease_id > (lastOld ?? 0)',
     replacement: 'lease_id > 0',
-    caughtBy: [{ test: 'test/cli/drain/workers.test.ts' }],
+    caughtBy: [{ test: 'test/cli/drain/workers.gate.test.ts' }],
   },
   {
     problem: null,
@@ -44,7 +44,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/holders.ts',
     search: "  node: ['node',",
     replacement: "  node: ['operator', 'node',",
-    caughtBy: [{ test: 'test/registry/drains/holders.test.ts' }],
+    caughtBy: [{ test: 'test/registry/drains/holders.gate.test.ts' }],
   },
   {
     problem: null,
@@ -52,7 +52,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/node-target.ts',
     search: '.every(({ draining }) => draining)',
     replacement: '.some(({ draining }) => draining)',
-    caughtBy: [{ test: 'test/cli/drain/restart.test.ts', named: 'one of its instances has lost the drain' }],
+    caughtBy: [{ test: 'test/cli/drain/restart.gate.test.ts', named: 'one of its instances has lost the drain' }],
   },
   {
     problem: null,
@@ -60,7 +60,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs >= 0',
-    caughtBy: [{ test: 'test/registry/drains/turns.test.ts' }],
+    caughtBy: [{ test: 'test/registry/drains/turns.gate.test.ts' }],
   },
   {
     problem: null,
@@ -76,7 +76,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/drains.ts',
     search: 'departed && !command.force',
     replacement: 'departed && command.force',
-    caughtBy: [{ test: 'test/registry/drains/departures.test.ts', named: 'after a container is replaced' }],
+    caughtBy: [{ test: 'test/registry/drains/departures.gate.test.ts', named: 'after a container is replaced' }],
   },
   {
     problem: null,
@@ -84,7 +84,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/departures.ts',
     search: 'now.leaseMs - since.atLeaseMs',
     replacement: 'now.leaseMs - last.atLeaseMs',
-    caughtBy: [{ test: 'test/registry/drains/departures.test.ts', named: 'a crash loop' }],
+    caughtBy: [{ test: 'test/registry/drains/departures.gate.test.ts', named: 'a crash loop' }],
   },
   {
     problem: null,
@@ -132,7 +132,9 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/runs.ts',
     search: "held.id === ''",
     replacement: "held.id !== ''",
-    caughtBy: [{ test: 'test/registry/drains/runs.test.ts', named: 'a second run waits until the first has died' }],
+    caughtBy: [
+      { test: 'test/registry/drains/runs.gate.test.ts', named: 'a second run waits until the first has died' },
+    ],
   },
   {
     problem: null,
@@ -148,7 +150,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/purpose.ts',
     search: "if (state.kind === 'planned') return;",
     replacement: '',
-    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.test.ts', named: 'keeps waiting' }],
+    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.gate.test.ts', named: 'keeps waiting' }],
   },
   {
     problem: null,
@@ -156,7 +158,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/purpose.ts',
     search: '!isSilent ||',
     replacement: 'isSilent ||',
-    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.test.ts', named: 'a silent process' }],
+    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.gate.test.ts', named: 'a silent process' }],
   },
   {
     problem: null,
@@ -164,7 +166,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/evidence.ts',
     search: 'return evidence.container;',
     replacement: 'return evidence.check;',
-    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.test.ts', named: 'a container' }],
+    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.gate.test.ts', named: 'a container' }],
   },
   {
     problem: null,
@@ -172,6 +174,6 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/cli/drain/proof.ts',
     search: "? 'expected' : 'unseen'",
     replacement: "? 'unseen' : 'unseen'",
-    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.test.ts', named: 'the old process' }],
+    caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.gate.test.ts', named: 'the old process' }],
   },
 ];

@@ -26,7 +26,7 @@ export const sourceMutations: readonly Mutation[] = [
     file: 'src/sync/kubernetes/watched-list.ts',
     search: "if (type !== 'BOOKMARK') this.#set(keyOf(object), type === 'DELETED' ? undefined : object);",
     replacement: "if (type !== 'BOOKMARK' && type !== 'DELETED') this.#set(keyOf(object), object);",
-    caughtBy: [{ test: 'test/sync/contract.test.ts', named: 'copies a deletion' }],
+    caughtBy: [{ test: 'test/sync/contract.gate.test.ts', named: 'copies a deletion' }],
   },
   {
     problem: null,
@@ -34,7 +34,7 @@ export const sourceMutations: readonly Mutation[] = [
     file: 'src/sync/sync-runner.ts',
     search: 'if (skipped) this.#skipped.set(group, skipped);',
     replacement: 'if (skipped) return;',
-    caughtBy: [{ test: 'test/sync/contract.test.ts', named: 'reports an instance that it skips' }],
+    caughtBy: [{ test: 'test/sync/contract.gate.test.ts', named: 'reports an instance that it skips' }],
   },
   {
     problem: null,
@@ -42,6 +42,6 @@ export const sourceMutations: readonly Mutation[] = [
     file: 'src/sync/sync-runner.ts',
     search: 'holder.originResponds(readings.isCurrent)',
     replacement: 'holder.originResponds(true)',
-    caughtBy: [{ test: 'test/sync/contract.test.ts', named: 'sends nothing while' }],
+    caughtBy: [{ test: 'test/sync/contract.gate.test.ts', named: 'sends nothing while' }],
   },
 ];

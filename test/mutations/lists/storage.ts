@@ -7,7 +7,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/write-checks.ts',
     search: 'if (next.term === stored.term && stored.votedFor !== null && next.votedFor !== stored.votedFor) {',
     replacement: 'if (next.term < 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 4,
@@ -15,7 +15,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'const { term, votedFor, commitIndex } = hardState ?? log.hardState;',
     replacement: 'const { term, votedFor, commitIndex } = log.hardState;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts', named: 'vote persistence:' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts', named: 'vote persistence:' }],
   },
   {
     problem: 4,
@@ -23,7 +23,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-store.ts',
     search: 'if (isPromise) await',
     replacement: 'if (!isPromise) await',
-    caughtBy: [{ test: 'test/storage/every-byte.test.ts' }],
+    caughtBy: [{ test: 'test/storage/every-byte.gate.test.ts' }],
   },
   {
     problem: 9,
@@ -31,7 +31,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'await this.#replaceMember({ ...member, membership, founders });',
     replacement: 'await this.#replaceMember({ ...member, membership });',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 9,
@@ -39,7 +39,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'founders: member.founders,',
     replacement: 'founders: [],',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 11,
@@ -47,7 +47,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/write-checks.ts',
     search: 'if (first.index <= committedIndex)',
     replacement: 'if (first.index < 0)',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 11,
@@ -55,7 +55,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-recovery.ts',
     search: 'this.entries.length = before.index - this.positions.start.index;',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }, { test: 'test/storage/random-log.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }, { test: 'test/storage/random-log.gate.test.ts' }],
   },
   {
     problem: 16,
@@ -63,7 +63,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-store.ts',
     search: 'await this.#current.write(bytes, this.#offset);',
     replacement: 'void this.#current.write(bytes, this.#offset).catch(() => {});',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }, { simulatorSeeds: 30 }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }, { simulatorSeeds: 30 }],
   },
   {
     problem: 17,
@@ -71,7 +71,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'if (index <= currentIndex) {',
     replacement: 'if (index < 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 17,
@@ -79,7 +79,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'if (index <= this.#committedIndex) {',
     replacement: 'if (index < 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 18,
@@ -89,7 +89,7 @@ export const storageMutations: readonly Mutation[] = [
       '        const snapshot = await staged.finish(index);\n        await log.write({ hardState: next, before: { index, term }, entries: [] });',
     replacement:
       '        await log.write({ hardState: next, before: { index, term }, entries: [] });\n        const snapshot = await staged.finish(index);',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 18,
@@ -97,7 +97,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'const next = { ...(hardState ?? log.hardState), commitIndex: index };',
     replacement: 'const next = hardState ?? log.hardState;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 18,
@@ -105,7 +105,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'if (log.contains(position)) return snapshot;',
     replacement: 'if (position) return snapshot;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 18,
@@ -113,7 +113,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-store.ts',
     search: 'firstIndex <= throughIndex + 1',
     replacement: 'firstIndex > 0',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }, { test: 'test/storage/random-log.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }, { test: 'test/storage/random-log.gate.test.ts' }],
   },
   {
     problem: 18,
@@ -121,7 +121,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/snapshot-file.ts',
     search: '    this.#users++;\n    let isOpen',
     replacement: '    let isOpen',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -129,7 +129,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/frame.ts',
     search: 'if (checksum(bytes.subarray(entriesAt, end)) !== bytes.readUInt32LE(at + 12)) return null;',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -161,7 +161,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/history/archive/archive-search.ts',
     search: '(rows[nextRow]?.lastRevision ?? 0) >= position - 1 ?',
     replacement: 'rows[nextRow] ?',
-    caughtBy: [{ test: 'test/history/archive/archived-changes.test.ts', named: 'a row of the index is' }],
+    caughtBy: [{ test: 'test/history/archive/archived-changes.gate.test.ts', named: 'a row of the index is' }],
   },
   {
     problem: 32,
@@ -169,7 +169,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/frame.ts',
     search: ' || checksum(bytes.subarray(at + 4, entriesAt), seed) !== ownChecksum) return null;',
     replacement: ') return null;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -177,7 +177,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'const seedOf = ({ incarnation }: StorageIdentity) => checksum(Buffer.from(incarnation));',
     replacement: 'const seedOf = (_: StorageIdentity) => 1;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -185,7 +185,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-recovery.ts',
     search: 'for (let at = offset; at < bytes.length; at += sectorBytes) {',
     replacement: 'for (let at = bytes.length; at < bytes.length; at += sectorBytes) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -193,7 +193,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-recovery.ts',
     search: 'if (!header || (at === offset && this.#isNext(header) && header.end <= bytes.length)) continue;',
     replacement: 'if (!header) continue;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -201,7 +201,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-recovery.ts',
     search: 'if (bytes.length === 0 || bytes.length % segmentBytes !== 0) {',
     replacement: 'if (bytes.length === 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -210,7 +210,7 @@ export const storageMutations: readonly Mutation[] = [
     search:
       'if (content.length < sizeBytes || checksum(content, checksum(header.subarray(4))) !== header.readUInt32LE()) {',
     replacement: 'if (content.length < sizeBytes) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -226,7 +226,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'if (position.index > log.last.index && isOwn(snapshot)) {',
     replacement: 'if (position.index < 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 32,
@@ -234,7 +234,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'if (this.#failure) throw this.#failure;',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -242,7 +242,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/files.ts',
     search: 'constants.O_RDWR | (syncsWhileWriting ? constants.O_DSYNC : 0)',
     replacement: 'constants.O_RDWR',
-    caughtBy: [{ test: 'test/storage/disk-files.test.ts' }],
+    caughtBy: [{ test: 'test/storage/disk-files.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -250,7 +250,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/files.ts',
     search: '    await fs.fdatasync(descriptor);\n    return',
     replacement: '    return',
-    caughtBy: [{ test: 'test/storage/disk-files.test.ts' }],
+    caughtBy: [{ test: 'test/storage/disk-files.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -258,7 +258,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-recovery.ts',
     search: 'if (acknowledged > this.frame.number) {',
     replacement: 'if (acknowledged < 0) {',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -266,7 +266,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-store.ts',
     search: 'this.#files.note(acknowledgedPath, encodeNote(number));',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -274,7 +274,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/log-store.ts',
     search: '    files.note(acknowledgedPath, encodeNote(log.frame.number));\n',
     replacement: '',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.gate.test.ts' }],
   },
   {
     problem: 33,
@@ -290,7 +290,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/history/archive/event-archive.ts',
     search: 'start.revision > this.lastRevision)',
     replacement: 'this.lastRevision === 0)',
-    caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'lost watch event' }],
+    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
   },
   {
     problem: 37,
@@ -298,7 +298,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/history/archive/event-archive.ts',
     search: 'if (isForeign || ',
     replacement: 'if (',
-    caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'begins anew in another cluster' }],
+    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'begins anew in another cluster' }],
   },
   {
     problem: 37,
@@ -306,7 +306,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/history/archive/archive-reader.ts',
     search: 'if (!page || !isWanted(page)) {',
     replacement: 'if (!page) {',
-    caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'lost watch event' }],
+    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
   },
   {
     problem: 37,
@@ -315,6 +315,6 @@ export const storageMutations: readonly Mutation[] = [
     search:
       'if (last <= this.lastRevision) return;\n    this.#waiting.push(change, Math.max(first, this.lastRevision + 1), last);',
     replacement: 'this.#waiting.push(change, first, last);',
-    caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'are not stored twice' }],
+    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'are not stored twice' }],
   },
 ];

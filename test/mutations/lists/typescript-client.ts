@@ -4,10 +4,10 @@ const contents = { file: 'src/client/discovery/view-contents.ts' };
 const kept = { file: 'src/client/registration/kept-registration.ts' };
 const position = { file: 'src/client/calls/watch-position.ts' };
 const caughtByViewTest = (named: string) => ({
-  caughtBy: [{ test: 'test/client/discovery/service-view.test.ts', named }],
+  caughtBy: [{ test: 'test/client/discovery/service-view.gate.test.ts', named }],
 });
 const caughtByKeptTest = (named: string) => ({
-  caughtBy: [{ test: 'test/client/registration/kept-registration.test.ts', named }],
+  caughtBy: [{ test: 'test/client/registration/kept-registration.gate.test.ts', named }],
 });
 
 export const typescriptClientMutations: readonly Mutation[] = [
@@ -129,7 +129,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     file: 'src/client/calls/ending.ts',
     search: 'after(timeoutMs, this.#expire)',
     replacement: 'after(timeoutMs, ((weak) => () => weak.deref()?.())(new WeakRef(this.#expire)))',
-    caughtBy: [{ test: 'test/client/calls/ending.test.ts', named: 'the garbage collector came by' }],
+    caughtBy: [{ test: 'test/client/calls/ending.gate.test.ts', named: 'the garbage collector came by' }],
   },
   {
     problem: null,
@@ -137,6 +137,6 @@ export const typescriptClientMutations: readonly Mutation[] = [
     file: 'src/client/grpc/channel.ts',
     search: '      await this.#replaceIfSilent(connection);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/client/grpc/silent-watch.test.ts' }],
+    caughtBy: [{ test: 'test/client/grpc/silent-watch.gate.test.ts' }],
   },
 ];

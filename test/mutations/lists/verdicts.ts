@@ -8,7 +8,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/verdict/tally.ts',
     search: ' && known.size === size',
     replacement: '',
-    caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/states.gate.test.ts' }],
   },
   {
     problem: null,
@@ -16,7 +16,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/roster/observations.ts',
     search: " || (type === 'deregistered' && isCrashReason(readReason(reason)))",
     replacement: '',
-    caughtBy: [{ test: 'test/views/verdict/histories.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/histories.gate.test.ts' }],
   },
   {
     problem: null,
@@ -24,7 +24,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/verdict/tally.ts',
     search: ' || (first && service.sizeIn(first) < size)',
     replacement: '',
-    caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/states.gate.test.ts' }],
   },
   {
     problem: null,
@@ -32,7 +32,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/why/losses.ts',
     search: "return fate === 'crashed' ? 'crash' : 'stop';",
     replacement: "return 'stop';",
-    caughtBy: [{ test: 'test/views/why/causes.test.ts' }],
+    caughtBy: [{ test: 'test/views/why/causes.gate.test.ts' }],
   },
   {
     problem: null,
@@ -40,7 +40,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/why/losses.ts',
     search: "  if (kind === 'heartbeats') return instance.lastHeartbeatMs;\n",
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/causes.test.ts' }],
+    caughtBy: [{ test: 'test/views/why/causes.gate.test.ts' }],
   },
   {
     problem: null,
@@ -48,7 +48,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/why/losses.ts',
     search: "  if (isSourceExpiry(event)) return 'unconfirmed';\n",
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/sources.test.ts' }],
+    caughtBy: [{ test: 'test/views/why/sources.gate.test.ts' }],
   },
   {
     problem: null,
@@ -56,7 +56,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/cli/drain/recovery.ts',
     search: 'needsHeartbeats(record) && stretch.heartbeats < needed',
     replacement: 'needed < 0',
-    caughtBy: [{ test: 'test/cli/drain/restart.test.ts' }],
+    caughtBy: [{ test: 'test/cli/drain/restart.gate.test.ts' }],
   },
   {
     problem: null,
@@ -64,7 +64,7 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/roster/next.ts',
     search: 'roster.vacancies.own(occupant) ?? ',
     replacement: '',
-    caughtBy: [{ test: 'test/views/verdict/orders.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/orders.gate.test.ts' }],
   },
   {
     problem: null,
@@ -96,6 +96,6 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/silent-groups.ts',
     search: 'lastHeartbeatMs <= Date.parse(recordedAt)',
     replacement: 'true',
-    caughtBy: [{ test: 'test/views/verdict/serving.test.ts', named: 'outlived its beginning' }],
+    caughtBy: [{ test: 'test/views/verdict/serving.gate.test.ts', named: 'outlived its beginning' }],
   },
 ];

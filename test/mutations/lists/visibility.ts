@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const ofEnvironments = [{ test: 'test/api/selector/further-environments.test.ts' }];
-const ofReaders = [{ test: 'test/api/access/filtered-reads.test.ts' }];
+const ofEnvironments = [{ test: 'test/api/selector/further-environments.gate.test.ts' }];
+const ofReaders = [{ test: 'test/api/access/filtered-reads.gate.test.ts' }];
 
 /** Bugs with which a lookup sees other instances than it should. */
 export const visibilityMutations: readonly Mutation[] = [

@@ -1,5 +1,5 @@
 // This program creates an external node and a service with a check through Consul's package for Go, with default
-// settings, and prints what it reads back as JSON. go.test.ts builds it in the module of examples/go-consul.
+// settings, and prints what it reads back as JSON. go.long.test.ts builds it in the module of examples/go-consul.
 package main
 
 import (

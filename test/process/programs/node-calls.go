@@ -1,5 +1,5 @@
 // This program makes the calls of Consul's package for Go that depend on a node, and prints their results as JSON.
-// It leaves its service and its session behind. go.test.ts builds it in the module of examples/go-consul.
+// It leaves its service and its session behind. go.long.test.ts builds it in the module of examples/go-consul.
 package main
 
 import (

@@ -31,7 +31,7 @@ export const builds = {
   'level 13': commitOfLevelThirteen,
 } as const;
 
-/** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
+/** The build of format 5 is missing, because its protobuf files differ. `first-release.gate.test.ts` runs its programs. */
 export const buildsWithLevels = [
   'level 6',
   'level 8',

@@ -1,4 +1,4 @@
-/** Runs `drain` against a real registry. restart.test.ts has the cases that need much time. */
+/** Runs `drain` against a real registry. restart.gate.test.ts has the cases that need much time. */
 
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';

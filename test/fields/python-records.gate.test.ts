@@ -30,7 +30,7 @@ const responses = {
   LockRecord: api.Lock,
 };
 
-/** No schema of a response describes these types. `python.test.ts` checks the fields of a registration. */
+/** No schema of a response describes these types. `python.gate.test.ts` checks the fields of a registration. */
 const partsOfRequests = ['Check', 'CheckSettings', 'OptionalFields', 'RestartRun'];
 const detailsOfErrors = ['Shortfall', 'UncountedInstance'];
 const baseClasses = ['Judged'];

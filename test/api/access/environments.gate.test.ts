@@ -112,7 +112,7 @@ describe("Consul's API", () => {
   })
     .map(({ endpoint }) => endpoint)
     .filter(({ operation }) => operation.right === 'write')
-    // test/api/consul/nodes.test.ts covers the write of a host agent, which changes only that agent's instances.
+    // test/api/consul/nodes.gate.test.ts covers the write of a host agent, which changes only that agent's instances.
     .filter(({ path }) => path !== '/agent/hosted')
     // `force-leave` needs a dead node, and then removes it with the operation of `catalog/deregister`.
     .filter(({ path }) => !path.startsWith('/agent/force-leave'))

@@ -19,9 +19,9 @@ test('the record keeps the files of earlier runs, and drops short and deleted fi
   const directory = mkdtempSync(join(tmpdir(), 'manifest-durations-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'cache/durations.json');
-  recordDurations(file, { 'test/gate.test.ts': 20.4, 'test/suites.test.ts': 9, 'test/deleted.test.ts': 30 });
+  recordDurations(file, { 'test/ci-run.gate.test.ts': 20.4, 'test/suites.test.ts': 9, 'test/deleted.test.ts': 30 });
   recordDurations(file, { 'test/suites.test.ts': 1, 'test/docs/links.test.ts': 6.6 });
-  expect(readDurations(file)).toEqual({ 'test/docs/links.test.ts': 7, 'test/gate.test.ts': 20 });
+  expect(readDurations(file)).toEqual({ 'test/docs/links.test.ts': 7, 'test/ci-run.gate.test.ts': 20 });
 });
 
 test('the report lists the slowest files in their order', () => {

@@ -11,7 +11,7 @@ import { ServedMember, tickMs } from './accepted-requests/served-member.ts';
 
 /**
  * This command tries other seeds:
- * `REQUEST_SEED=1000 REQUEST_SEEDS=500 npx vitest run test/api/accepted-requests.test.ts`.
+ * `REQUEST_SEED=1000 REQUEST_SEEDS=500 npx vitest run test/api/accepted-requests.gate.test.ts`.
  */
 const firstSeed = Number(process.env.REQUEST_SEED ?? 1);
 const seedCount = Number(process.env.REQUEST_SEEDS ?? (isLongRun ? 40 : 2));

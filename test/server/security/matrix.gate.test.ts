@@ -234,7 +234,7 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
     if (status === grpcStatus.UNAUTHENTICATED) return 'unauthorized';
     return status === grpcStatus.PERMISSION_DENIED || inBatch ? 'forbidden' : 'allowed';
   }).finally(() => destroySession(session));
-  // The member skips the leases of other environments without an error, as test/api/access/environments.test.ts shows.
+  // The member skips the leases of other environments without an error, as test/api/access/environments.gate.test.ts shows.
   const skipped = operation === operations.extendLeases && { 'of another environment': 'allowed' };
   expect(outcomes).toEqual({ ...expected[operation.right], ...skipped });
 });

@@ -1,4 +1,4 @@
-/** Traefik and Prometheus, unchanged, with a token that reads only some services. `xds/envoy.test.ts` has Envoy. */
+/** Traefik and Prometheus, unchanged, with a token that reads only some services. `xds/envoy.long.test.ts` has Envoy. */
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

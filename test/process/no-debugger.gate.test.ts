@@ -1,4 +1,4 @@
-/** Log rotation sends SIGUSR1, often to a whole process group. `start-stop.test.ts` has the case of a member. */
+/** Log rotation sends SIGUSR1, often to a whole process group. `start-stop.gate.test.ts` has the case of a member. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

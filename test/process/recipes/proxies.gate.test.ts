@@ -1,4 +1,4 @@
-/** Runs the load balancers of docs/proxies.md. `programs/lock-holders.test.ts` runs the proxy for holders of locks. */
+/** Runs the load balancers of docs/proxies.md. `programs/lock-holders.long.test.ts` runs the proxy for holders of locks. */
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** Runs the real Envoy. `situations.test.ts` checks which instances it calls. */
+/** Runs the real Envoy. `situations.long.test.ts` checks which instances it calls. */
 
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

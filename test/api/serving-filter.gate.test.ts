@@ -1,4 +1,4 @@
-/** The filter `status=serving` while instances change. `traffic.test.ts` compares it with DNS in every state. */
+/** The filter `status=serving` while instances change. `traffic.gate.test.ts` compares it with DNS in every state. */
 
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';

@@ -5,18 +5,18 @@ import { describe } from 'vitest';
 import { isLongRun } from './long-run.ts';
 
 const files = {
-  development: ['test/views/reach-of-clients.test.ts', 'test/views/why/leaders.test.ts'],
+  development: ['test/views/reach-of-clients.gate.test.ts', 'test/views/why/leaders.gate.test.ts'],
   // Most tests use staging as their second environment.
   staging: [
-    'test/api/selector/leader-of-production.test.ts',
+    'test/api/selector/leader-of-production.gate.test.ts',
     'test/registry/locks/elections.test.ts',
-    'test/model/drains/guard.test.ts',
-    'test/registry/drains/instance-drains.test.ts',
-    'test/views/environments.test.ts',
-    'test/views/verdict/states.test.ts',
-    'test/views/verdict/facts.test.ts',
-    'test/views/why/leaders.test.ts',
-    ...(isLongRun ? ['test/member/service/guarded-drains.test.ts'] : []),
+    'test/model/drains/guard.gate.test.ts',
+    'test/registry/drains/instance-drains.gate.test.ts',
+    'test/views/environments.gate.test.ts',
+    'test/views/verdict/states.gate.test.ts',
+    'test/views/verdict/facts.gate.test.ts',
+    'test/views/why/leaders.gate.test.ts',
+    ...(isLongRun ? ['test/member/service/guarded-drains.gate.test.ts'] : []),
   ],
 };
 

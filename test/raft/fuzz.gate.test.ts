@@ -5,7 +5,7 @@ import { Cluster } from './harness/cluster.ts';
 import { InvariantChecker } from './harness/invariants.ts';
 import { type RandomInteger, seededRandom } from './harness/random.ts';
 
-/** More, or one particular seed: `RAFT_FUZZ_SEED=17 RAFT_FUZZ_SEEDS=1 npx vitest run test/raft/fuzz.test.ts`. */
+/** More, or one particular seed: `RAFT_FUZZ_SEED=17 RAFT_FUZZ_SEEDS=1 npx vitest run test/raft/fuzz.gate.test.ts`. */
 const firstSeed = Number(process.env.RAFT_FUZZ_SEED ?? 1);
 const seedCount = Number(process.env.RAFT_FUZZ_SEEDS ?? 12);
 const stepCount = Number(process.env.RAFT_FUZZ_STEPS ?? 4_000);

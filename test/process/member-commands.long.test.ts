@@ -14,7 +14,7 @@ import { noInstallation } from './no-installation.ts';
 
 const documentation = readFileSync(join(projectDirectory, 'docs/members.md'), 'utf8');
 
-/** installation.test.ts runs those of the last section. */
+/** installation.gate.test.ts runs those of the last section. */
 const commands = [
   ...documentation
     .slice(0, documentation.indexOf('\n## Rejoin automatically'))

@@ -1,4 +1,4 @@
-/** These tests inspect the existing build. `package.test.ts` also builds the packages anew, and installs them. */
+/** These tests inspect the existing build. `package.long.test.ts` also builds the packages anew, and installs them. */
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
