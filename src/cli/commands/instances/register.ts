@@ -1,4 +1,3 @@
-import { ignoredEnvironmentWarning } from '../../options/ignored-environment.ts';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../../base/text/error-text.ts';
@@ -18,6 +17,7 @@ import {
   lastingClientFor,
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
+import { ignoredEnvironmentWarning } from '../../options/ignored-environment.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandEnded, usageError } from '../../terminal/exit-codes.ts';
