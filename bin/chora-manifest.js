@@ -20,7 +20,7 @@ if (!existsSync(bundle)) {
 
 // These commands run a member.
 if (['serve', 'join'].includes(process.argv[2])) {
-  const { restartWithMemberSettings } = await import('../dist/base/runtime/member-process.js');
+  const { restartWithMemberSettings } = await import('../dist/shared/base/runtime/member-process.js');
   restartWithMemberSettings();
 }
 

@@ -9,6 +9,6 @@ const root = new protobuf.Root();
 root.resolvePath = (_origin, target) => join(folder, target);
 const schema = JSON.stringify(root.loadSync(files, { keepCase: true }));
 writeFileSync(
-  resolve(process.argv[2] ?? '', 'wire/schema.js'),
+  resolve(process.argv[2] ?? '', 'shared/grpc-messages/schema.js'),
   `import protobuf from 'protobufjs';\nexport const schema = protobuf.Root.fromJSON(${schema});\n`,
 );

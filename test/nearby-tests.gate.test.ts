@@ -36,7 +36,7 @@ test.each([
     ['client-cases/calls', 'process/python-lint.gate', 'process/python-stubs.gate'],
   ],
   ['.ci/run', ['gate']],
-  ['src/wire/messages.ts', []],
+  ['src/shared/grpc-messages/messages.ts', []],
   ['LICENSE', []],
 ])('a change of %s runs %j and the tests of the structure', (file, expected) => {
   const paths = [...expected, 'structure/structure'].map((name) => `test/${name}.test.ts`);

@@ -10,7 +10,7 @@ const files = {
   staging: [
     'test/api/selector/leader-of-production.gate.test.ts',
     'test/registry/locks/elections.test.ts',
-    'test/model/drains/guard.gate.test.ts',
+    'test/shared/model/drains/guard.gate.test.ts',
     'test/registry/drains/instance-drains.gate.test.ts',
     'test/views/environments.gate.test.ts',
     'test/views/verdict/states.gate.test.ts',

@@ -15,7 +15,7 @@ export const isolated: readonly string[] = [
   'test/config/owner-races.gate.test.ts',
   'test/history/call-report-store.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
-  'test/probes/probe-process.gate.test.ts',
+  'test/shared/probes/probe-process.gate.test.ts',
   'test/storage/disk-files.gate.test.ts',
   'test/transport/grpc/listen-address.gate.test.ts',
 ];
@@ -26,7 +26,7 @@ export const isolated: readonly string[] = [
  */
 export const background: readonly string[] = [
   'test/linearizability/random-histories.gate.test.ts',
-  'test/model/sources/source-puts.gate.test.ts',
+  'test/shared/model/sources/source-puts.gate.test.ts',
   'test/process/python-lint.gate.test.ts',
   'test/raft/fuzz.gate.test.ts',
   'test/raft/search/search.gate.test.ts',
@@ -43,7 +43,7 @@ export const background: readonly string[] = [
 
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
 export const onEachNode: readonly string[] = [
-  'test/api/admission/node-internals.gate.test.ts',
+  'test/shared/listeners/node-internals.gate.test.ts',
   'test/api/admission/socket-turns.gate.test.ts',
   'test/api/admission/stuck-clients.gate.test.ts',
   'test/api/grpc/grpc-clients.gate.test.ts',
@@ -51,12 +51,12 @@ export const onEachNode: readonly string[] = [
   'test/api/http/fast-path.gate.test.ts',
   'test/api/http/rest-connections.gate.test.ts',
   'test/api/rest/watch.gate.test.ts',
-  'test/base/runtime/young-generation.gate.test.ts',
+  'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
   'test/client/fake-timers.gate.test.ts',
   'test/client/serve/refusal.gate.test.ts',
   'test/client/serve/shutdown.gate.test.ts',
-  'test/model/stored/logged-registration.gate.test.ts',
+  'test/shared/model/stored/logged-registration.gate.test.ts',
   'test/transport/grpc/grpc-transport.gate.test.ts',
   'test/transport/peer-codec.test.ts',
   'test/transport/tls/peer-tls.gate.test.ts',
@@ -69,7 +69,7 @@ export const onEachNode: readonly string[] = [
 export const onOuterNodes: readonly string[] = [
   'test/api/grpc/grpc-clients.gate.test.ts',
   'test/api/http/fast-path.gate.test.ts',
-  'test/base/runtime/young-generation.gate.test.ts',
+  'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
   'test/transport/grpc/grpc-transport.gate.test.ts',
   'test/transport/peer-codec.test.ts',

@@ -1,5 +1,5 @@
 import { beforeAll } from 'vitest';
-import { systemClock } from '../src/base/runtime/system-facilities.ts';
+import { systemClock } from '../src/shared/base/runtime/system-facilities.ts';
 import { MovableClock } from '../src/testing/movable-clock.ts';
 
 /**

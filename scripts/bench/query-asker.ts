@@ -1,6 +1,6 @@
 import { Agent, request as requestOver } from 'node:http';
 import { type ChannelOptions, credentials, makeGenericClientConstructor, type ServiceError } from '@grpc/grpc-js';
-import { clusterServiceName, registryServiceName, serviceOf } from '../../src/wire/protocol.ts';
+import { clusterServiceName, registryServiceName, serviceOf } from '../../src/shared/grpc-messages/protocol.ts';
 
 /** A request of the benchmark of queries. A process of its own sends it, so that reading responses does not block the measured loop. */
 export type Question =

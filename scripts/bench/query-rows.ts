@@ -1,5 +1,5 @@
 import type { Member } from '../../src/member/member.ts';
-import { cursorAfter } from '../../src/model/queries/cursor.ts';
+import { cursorAfter } from '../../src/shared/model/queries/cursor.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import type { Question } from './query-asker.ts';
 import {

@@ -1,6 +1,6 @@
 /** Measures the search by task, without a network: `npm run tool -- bench:tasks [FILE]`. A file has the form of the default one. */
 import { readFileSync } from 'node:fs';
-import { inOneGo } from '../../src/base/slices.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { TaskIndex } from '../../src/views/task-index.ts';
 import { MachineDriver } from '../../test/harness/machine-driver.ts';
 import { median } from './percentiles.ts';

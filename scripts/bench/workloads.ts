@@ -1,4 +1,4 @@
-import { messageOf } from '../../src/wire/protocol.ts';
+import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { keepAliveMessage } from './load/leases.ts';
 import type { GrpcRequest, RestRequest, WatchPlan } from './load/load.ts';
 import { records, serviceName } from './records.ts';

@@ -17,7 +17,7 @@ export const pythonTests = ['test/process/python-lint.gate.test.ts', 'test/proce
 /** Both clients pass the cases in `test/client-cases/`. Each row names files, and prefixes of the tests that they also run. */
 const furtherTests: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^clients\/python\/(?!.*\.md$)|^test\/client-cases\/.*\.json$/, pythonTests],
-  [/^src\/(client|model)\//, ['test/client-cases/']],
+  [/^src\/(client|shared\/model)\//, ['test/client-cases/']],
 ];
 
 function mirroredFolder(changed: string): string | undefined {

@@ -1,31 +1,36 @@
 import { completeLimits } from '../../src/api/api-options.ts';
 import { maxNames } from '../../src/api/xds/stream.ts';
-import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
-import { maxMissing } from '../../src/model/dependencies.ts';
-import { maxEnvironmentCharacters } from '../../src/model/environment-names.ts';
-import { maxFurtherEnvironments } from '../../src/model/environment-refusals.ts';
+import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
+import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/registry/memories.ts';
+import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
+import { maxMissing } from '../../src/shared/model/dependencies.ts';
+import { maxEnvironmentCharacters } from '../../src/shared/model/environment-names.ts';
+import { maxFurtherEnvironments } from '../../src/shared/model/environment-refusals.ts';
 import {
   defaultMaxKeys,
   greatestMaxKeys,
   maxKeyBytes,
   maxOperationsPerTransaction,
   maxValueBytes,
-} from '../../src/model/keys/keys.ts';
-import { maxSessions } from '../../src/model/keys/sessions.ts';
-import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/model/locks/locks.ts';
-import { maxWeight } from '../../src/model/maintenance.ts';
-import { maxLimit } from '../../src/model/queries/query-parameters.ts';
-import { maxMetadataConditions, maxServices, maxTags, maxWaitMs } from '../../src/model/queries/query-schemas.ts';
-import { maxChangeBytes, maxItemsPerChange, maxSources } from '../../src/model/sources/sources.ts';
+} from '../../src/shared/model/keys/keys.ts';
+import { maxSessions } from '../../src/shared/model/keys/sessions.ts';
+import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/shared/model/locks/locks.ts';
+import { maxWeight } from '../../src/shared/model/maintenance.ts';
+import { maxLimit } from '../../src/shared/model/queries/query-parameters.ts';
+import {
+  maxMetadataConditions,
+  maxServices,
+  maxTags,
+  maxWaitMs,
+} from '../../src/shared/model/queries/query-schemas.ts';
+import { maxChangeBytes, maxItemsPerChange, maxSources } from '../../src/shared/model/sources/sources.ts';
 import {
   maxDescriptionCharacters,
   maxIdCharacters,
   maxNameCharacters,
-} from '../../src/model/validation/registration-schemas.ts';
-import { maxSourceNameCharacters } from '../../src/model/validation/source-requests.ts';
-import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
-import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
-import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/registry/memories.ts';
+} from '../../src/shared/model/validation/registration-schemas.ts';
+import { maxSourceNameCharacters } from '../../src/shared/model/validation/source-requests.ts';
+import { maxIndexedValues, maxRecordBytes } from '../../src/shared/model/validation/validation.ts';
 import { markdownTable } from './markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');

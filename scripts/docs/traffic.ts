@@ -8,7 +8,7 @@ import {
   type TrafficState,
   traffic,
   trafficInterfaces,
-} from '../../src/model/traffic.ts';
+} from '../../src/shared/model/traffic.ts';
 import { markdownTable } from './markdown.ts';
 
 const stateNames: Readonly<Record<TrafficState, string>> = {

@@ -1,5 +1,5 @@
 import MarkdownIt, { type Token } from 'markdown-it';
-import { anchorOf } from '../../src/base/text/manual-pages.ts';
+import { anchorOf } from '../../src/shared/base/text/manual-pages.ts';
 
 const markdown = new MarkdownIt({ html: true });
 

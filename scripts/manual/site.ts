@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
-import { renderedName } from '../../src/base/text/manual-pages.ts';
+import { renderedName } from '../../src/shared/base/text/manual-pages.ts';
 import { formerNames } from './former-names.ts';
 import { layOut, linkBetween } from './layout.ts';
 import { codeBlock, escapeHtml, groupsIn, type Rendered, render } from './markdown.ts';

@@ -1,6 +1,6 @@
 /** This file has the DNS queries that host agents send over HTTP. */
 import dnsPacket, { type RecordType } from 'dns-packet';
-import { dnsQueryPath } from '../../src/listeners/agent-protocol.ts';
+import { dnsQueryPath } from '../../src/shared/listeners/agent-protocol.ts';
 import { jsonRequest, largeService, type Request, type Topic, times } from './requests.ts';
 
 export function dnsRequest(name: string, type: RecordType): Request {

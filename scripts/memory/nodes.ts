@@ -1,8 +1,8 @@
 /** This file fills a member with the nodes of host agents, and has the requests about nodes. */
-import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
-import { maxOutputBytes } from '../../src/model/checks/checks.ts';
-import { type HostedInstance, hostedPath, maxHostedChecks } from '../../src/model/nodes/hosted.ts';
-import type { HostNode } from '../../src/model/nodes/nodes.ts';
+import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
+import { maxOutputBytes } from '../../src/shared/model/checks/checks.ts';
+import { type HostedInstance, hostedPath, maxHostedChecks } from '../../src/shared/model/nodes/hosted.ts';
+import type { HostNode } from '../../src/shared/model/nodes/nodes.ts';
 import { call } from '../../test/harness/rest.ts';
 import { dnsRequest } from './dns.ts';
 import { grpcRequest, jsonRequest, largeService, type Topic, times } from './requests.ts';

@@ -3,8 +3,8 @@ import { completeLimits } from '../../src/api/api-options.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import type { OpenApiDocument, OpenApiOperation } from '../../src/api/rest/contract/openapi.ts';
 import { exampleOf } from '../../src/api/rest/request-example.ts';
-import { clusterServiceName, registryServiceName } from '../../src/wire/protocol.ts';
-import { schema } from '../../src/wire/schema.ts';
+import { clusterServiceName, registryServiceName } from '../../src/shared/grpc-messages/protocol.ts';
+import { schema } from '../../src/shared/grpc-messages/schema.ts';
 
 /** The service that fills the registry. Requests ask for it, so that their responses are long. */
 export const largeService = 'large';

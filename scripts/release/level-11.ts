@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { hashOf } from '../../src/api/access/secrets.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
-import { maxInvitationSeconds } from '../../src/model/validation/node-invitation-request.ts';
+import { maxInvitationSeconds } from '../../src/shared/model/validation/node-invitation-request.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 

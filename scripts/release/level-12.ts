@@ -1,7 +1,7 @@
 import { hashOf } from '../../src/api/access/secrets.ts';
 import { newHostToken } from '../../src/cli/setup/enrolment.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
-import { leftOnPurpose } from '../../src/model/nodes/departure.ts';
+import { leftOnPurpose } from '../../src/shared/model/nodes/departure.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 

@@ -1,7 +1,7 @@
 /** This file has the loads of calls by name, and of the reports that callers send. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { maxReportedInstances } from '../../src/model/causes/call-reports.ts';
+import { maxReportedInstances } from '../../src/shared/model/causes/call-reports.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';
 import { failingPath, fresh, newInstance, pathOf, send, type World } from './world.ts';
 

@@ -1,7 +1,7 @@
 /** This program passes a request for `/SERVICE/PATH` on as a call by name. It is a process, so that the soak can measure it. */
 import { createServer } from 'node:http';
-import { errorText } from '../../src/base/text/error-text.ts';
 import { fetchByName, ManifestClient } from '../../src/client/grpc/index.ts';
+import { errorText } from '../../src/shared/base/text/error-text.ts';
 
 const [port, endpoints] = process.argv.slice(2);
 const call = fetchByName(new ManifestClient(endpoints), { reportAs: 'caller' });

@@ -1,7 +1,7 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { errorText } from '../../src/base/text/error-text.ts';
+import { errorText } from '../../src/shared/base/text/error-text.ts';
 import { type Load, loads } from './loads.ts';
 import { heapOption, Processes, smallBounds } from './processes.ts';
 import { allowedFailureShare, compareThirds, hasWorked, type Sample, type Tally, tolerances } from './verdict.ts';

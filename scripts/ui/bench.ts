@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import type { FigureHistory, LoadFigure } from '../../src/model/figures.ts';
+import type { FigureHistory, LoadFigure } from '../../src/shared/model/figures.ts';
 import { launchChromium, screens } from '../../test/harness/chromium.ts';
 import { startCluster } from '../../test/harness/cluster.ts';
 import { openEvents } from '../../test/harness/event-source.ts';

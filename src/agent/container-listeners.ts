@@ -1,8 +1,8 @@
 import { Resolver } from 'node:dns';
 import { isIP, isIPv4 } from 'node:net';
-import { isLoopback } from '../base/loopback.ts';
-import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, sleep } from '../client/calls/facilities.ts';
+import { isLoopback } from '../shared/base/loopback.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { isOnEngineBridge, systemRoutes } from './forward/bridge-routes.ts';
 import { DnsFront } from './forward/dns-front.ts';

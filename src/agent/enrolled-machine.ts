@@ -3,8 +3,8 @@
 import { createHmac } from 'node:crypto';
 import { existsSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { errorText } from '../base/text/error-text.ts';
-import { shellWord } from '../base/text/shell-word.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
+import { shellWord } from '../shared/base/text/shell-word.ts';
 import type { AgentLog } from './agent-log.ts';
 import { StartError } from './start-error.ts';
 

@@ -1,10 +1,10 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { openFilesLimit } from '../base/runtime/open-files.ts';
-import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
-import { textHeaders } from '../consul/agent-api.ts';
-import { claimParameter } from '../model/nodes/hosted.ts';
+import { openFilesLimit } from '../shared/base/runtime/open-files.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
+import { textHeaders } from '../shared/consul/agent-api.ts';
+import { claimParameter } from '../shared/model/nodes/hosted.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { ContainerListeners } from './container-listeners.ts';
 import { warnOfOtherDatacenter } from './datacenter-warning.ts';
@@ -60,7 +60,7 @@ const fixedSettings = {
  * - `containers/` turns the labelled containers of Docker or Podman into services of the host.
  * - `memory/` caches responses, by the request and a hash of the caller's token.
  *
- * `src/model/nodes/nodes.ts` says how the registry stores the host itself.
+ * `src/shared/model/nodes/nodes.ts` says how the registry stores the host itself.
  */
 export class HostAgent {
   /** Resolves when a caller of `agent/leave` has removed the node. */

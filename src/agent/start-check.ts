@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { access, constants } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { errorText } from '../base/text/error-text.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { isEveryInterface, listenOnAll } from './listening.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { secretsIn } from '../base/text/literal-text.ts';
-import { decodeSavedText } from '../base/text/saved-text.ts';
 import type { Facilities } from '../client/calls/facilities.ts';
+import { secretsIn } from '../shared/base/text/literal-text.ts';
+import { decodeSavedText } from '../shared/base/text/saved-text.ts';
 
 /** The agent forwards too many requests to read the file for each. */
 const readEveryMs = 1_000;

@@ -1,10 +1,10 @@
 import { get, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { backoffMs, jittered } from '../base/backoff.ts';
-import { runInProcessGroup } from '../base/runtime/process-group.ts';
-import { errorText } from '../base/text/error-text.ts';
-import { shortLine } from '../base/text/printable.ts';
 import { type Facilities, sleep, systemFacilities } from '../client/calls/facilities.ts';
+import { backoffMs, jittered } from '../shared/base/backoff.ts';
+import { runInProcessGroup } from '../shared/base/runtime/process-group.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
+import { shortLine } from '../shared/base/text/printable.ts';
 import type { ConfiguredWatch } from './config/agent-config.ts';
 
 /**

@@ -2,7 +2,7 @@
  * This file stores the encodings that caches keep. In Node's buffer pool, an encoding would lie between the buffers of
  * finished requests, and would keep all of them in memory.
  */
-import { copyOf } from '../base/own-memory.ts';
+import { copyOf } from '../shared/base/own-memory.ts';
 
 const slabBytes = 8 * 1024;
 

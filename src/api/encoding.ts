@@ -1,4 +1,4 @@
-import { type Sliced, slice } from '../base/slices.ts';
+import { type Sliced, slice } from '../shared/base/slices.ts';
 
 /**
  * How many bytes of a response are encoded without a pause. The limit counts bytes, because a record can be 20 times as

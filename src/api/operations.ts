@@ -1,20 +1,20 @@
-import type { Eventually } from '../base/eventually.ts';
-import type { CatalogRegistration, CatalogRemoval } from '../consul/catalog-requests.ts';
-import type { CheckDefinition, ConsulDefinition } from '../consul/definitions.ts';
-import { lockRevocation } from '../model/access/audit.ts';
-import { invitationTarget } from '../model/access/invitations.ts';
-import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts';
-import type { WhyQuery } from '../model/causes/explanation.ts';
-import type { CheckResult } from '../model/checks/checks.ts';
-import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
-import { RegistryError } from '../model/errors.ts';
-import type { ServiceLookup } from '../model/gateway.ts';
-import type { HistoryQuery } from '../model/history.ts';
-import type { LockRecord, LocksQuery } from '../model/locks/locks.ts';
-import type { HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
-import type { SearchQuery } from '../model/overview.ts';
-import type { GroupedWatchQuery } from '../model/queries/grouped-watch.ts';
-import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
+import type { Eventually } from '../shared/base/eventually.ts';
+import type { CatalogRegistration, CatalogRemoval } from '../shared/consul/catalog-requests.ts';
+import type { CheckDefinition, ConsulDefinition } from '../shared/consul/definitions.ts';
+import { lockRevocation } from '../shared/model/access/audit.ts';
+import { invitationTarget } from '../shared/model/access/invitations.ts';
+import type { CreatedNodeInvitation } from '../shared/model/access/node-invitations.ts';
+import type { WhyQuery } from '../shared/model/causes/explanation.ts';
+import type { CheckResult } from '../shared/model/checks/checks.ts';
+import type { CompatService, ListingScope, ListingView } from '../shared/model/compat.ts';
+import { RegistryError } from '../shared/model/errors.ts';
+import type { ServiceLookup } from '../shared/model/gateway.ts';
+import type { HistoryQuery } from '../shared/model/history.ts';
+import type { LockRecord, LocksQuery } from '../shared/model/locks/locks.ts';
+import type { HostedInstance, HostedResult } from '../shared/model/nodes/hosted.ts';
+import type { SearchQuery } from '../shared/model/overview.ts';
+import type { GroupedWatchQuery } from '../shared/model/queries/grouped-watch.ts';
+import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../shared/model/records.ts';
 import type {
   CapabilityQuery,
   CatalogQuery,
@@ -22,10 +22,10 @@ import type {
   InstanceWatchQuery,
   ListQuery,
   ServedOptions,
-} from '../model/service.ts';
-import type { IdentityRecord } from '../model/tokens.ts';
-import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../model/validation/token-request.ts';
-import type { Subscriber } from '../model/xds/following.ts';
+} from '../shared/model/service.ts';
+import type { IdentityRecord } from '../shared/model/tokens.ts';
+import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../shared/model/validation/token-request.ts';
+import type { Subscriber } from '../shared/model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { reportCalls } from './access/call-reports.ts';

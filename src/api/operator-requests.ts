@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import type { AuditQuery } from '../model/access/audit.ts';
-import { RegistryError } from '../model/errors.ts';
-import { memberRoles } from '../model/member-role.ts';
-import { parseRequest } from '../model/validation/token-request.ts';
+import type { AuditQuery } from '../shared/model/access/audit.ts';
+import { RegistryError } from '../shared/model/errors.ts';
+import { memberRoles } from '../shared/model/member-role.ts';
+import { parseRequest } from '../shared/model/validation/token-request.ts';
 import type { InvitationRequest } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({

@@ -1,6 +1,6 @@
-import type { InstanceRecord } from '../model/records.ts';
-import { isForeignTag } from '../model/selector/selector.ts';
-import { choiceOf, conditionOfRecord, never } from '../model/traffic.ts';
+import type { InstanceRecord } from '../shared/model/records.ts';
+import { isForeignTag } from '../shared/model/selector/selector.ts';
+import { choiceOf, conditionOfRecord, never } from '../shared/model/traffic.ts';
 import { bytesPerSlice } from './encoding.ts';
 import { recordsJson } from './record-json.ts';
 

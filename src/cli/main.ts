@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { createWriteStream, readFileSync } from 'node:fs';
-import { keepDebuggerClosed } from '../base/runtime/no-debugger.ts';
+import { keepDebuggerClosed } from '../shared/base/runtime/no-debugger.ts';
 import { runCommandLine } from './program.ts';
 import { printWarnings, wantsColour } from './terminal/command-io.ts';
 import { exitCodes } from './terminal/exit-codes.ts';

@@ -1,7 +1,7 @@
 import { type Command, CommanderError } from 'commander';
-import { version } from '../base/runtime/version.ts';
-import { printableLines } from '../base/text/printable.ts';
-import { RegistryError } from '../model/errors.ts';
+import { version } from '../shared/base/runtime/version.ts';
+import { printableLines } from '../shared/base/text/printable.ts';
+import { RegistryError } from '../shared/model/errors.ts';
 import { OriginError } from '../sync/origin-error.ts';
 import { hintForUnknown } from './command-hints.ts';
 import { warningsAbout } from './options/option-warnings.ts';

@@ -1,6 +1,6 @@
-import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
-import { decodeSavedText } from '../base/text/saved-text.ts';
-import { invalidParameter } from '../model/errors.ts';
+import { literalProblem, secretsIn } from '../shared/base/text/literal-text.ts';
+import { decodeSavedText } from '../shared/base/text/saved-text.ts';
+import { invalidParameter } from '../shared/model/errors.ts';
 import { expiryCheck } from './calls/expiry-warnings.ts';
 import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';

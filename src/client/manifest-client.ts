@@ -1,12 +1,12 @@
-import type { Explanation, WhyQuery } from '../model/causes/explanation.ts';
-import type { DependencyGraph } from '../model/dependencies.ts';
-import type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../model/drains/node-drains.ts';
-import { longName } from '../model/environment-names.ts';
-import type { Expectation, ExpectationResult } from '../model/expectation.ts';
-import type { HistoryPage, HistoryQuery } from '../model/history.ts';
-import type { LockKey, LockRecord, LocksQuery } from '../model/locks/locks.ts';
-import type { Overview, SearchHit } from '../model/overview.ts';
-import { checkOnlyFilters, maxLimit } from '../model/queries/query-parameters.ts';
+import type { Explanation, WhyQuery } from '../shared/model/causes/explanation.ts';
+import type { DependencyGraph } from '../shared/model/dependencies.ts';
+import type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../shared/model/drains/node-drains.ts';
+import { longName } from '../shared/model/environment-names.ts';
+import type { Expectation, ExpectationResult } from '../shared/model/expectation.ts';
+import type { HistoryPage, HistoryQuery } from '../shared/model/history.ts';
+import type { LockKey, LockRecord, LocksQuery } from '../shared/model/locks/locks.ts';
+import type { Overview, SearchHit } from '../shared/model/overview.ts';
+import { checkOnlyFilters, maxLimit } from '../shared/model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
   Deregistration,
@@ -21,14 +21,14 @@ import type {
   RegistrationBody,
   RegistrationResult,
   WatchEvent,
-} from '../model/records.ts';
+} from '../shared/model/records.ts';
 import type {
   CatalogQuery,
   ClusterWatchQuery,
   InstanceFilter,
   InstanceWatchQuery,
   ServiceSummary,
-} from '../model/service.ts';
+} from '../shared/model/service.ts';
 import { type ReportingClient, reportingClients } from './by-name/reporting-client.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';

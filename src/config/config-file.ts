@@ -1,7 +1,7 @@
 import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
-import { parseJsonText, repeatedKey } from '../base/text/json-text.ts';
-import { pastedIn, yamlMistakeIn } from '../base/text/yaml-mistakes.ts';
-import { keepTypedDigits } from '../base/text/yaml-numbers.ts';
+import { parseJsonText, repeatedKey } from '../shared/base/text/json-text.ts';
+import { pastedIn, yamlMistakeIn } from '../shared/base/text/yaml-mistakes.ts';
+import { keepTypedDigits } from '../shared/base/text/yaml-numbers.ts';
 import { replacedFieldIn } from './replaced-fields.ts';
 
 const notAnObject =

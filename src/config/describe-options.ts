@@ -1,7 +1,7 @@
-import { isLoopback } from '../base/loopback.ts';
-import { processBudget } from '../base/runtime/memory-budget.ts';
-import { heapLimitBytes } from '../base/runtime/process-heap.ts';
-import { addressProblems } from '../model/validation/address-problems.ts';
+import { isLoopback } from '../shared/base/loopback.ts';
+import { processBudget } from '../shared/base/runtime/memory-budget.ts';
+import { heapLimitBytes } from '../shared/base/runtime/process-heap.ts';
+import { addressProblems } from '../shared/model/validation/address-problems.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';

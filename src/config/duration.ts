@@ -1,4 +1,4 @@
-import { secondsOf } from '../consul/go-duration.ts';
+import { secondsOf } from '../shared/consul/go-duration.ts';
 
 const secondsPerDay = 86_400;
 

@@ -1,6 +1,6 @@
 import { write, writeSync } from 'node:fs';
 import type { DestinationStream } from 'pino';
-import { inOwnMemory } from '../base/own-memory.ts';
+import { inOwnMemory } from '../shared/base/own-memory.ts';
 
 /** New lines are dropped while this many bytes wait to be written. */
 const maxWaitingBytes = 1024 * 1024;

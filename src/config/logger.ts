@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger, levels, pino } from 'pino';
-import { whereToRead } from '../base/runtime/installed-manual.ts';
-import { printable } from '../base/text/printable.ts';
+import { whereToRead } from '../shared/base/runtime/installed-manual.ts';
+import { printable } from '../shared/base/text/printable.ts';
 import { LogOutput } from './log-output.ts';
 
 const secretNames = [

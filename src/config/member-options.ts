@@ -1,6 +1,6 @@
-import type { MemberRole } from '../model/member-role.ts';
-import type { Environment } from '../model/records.ts';
-import type { AnonymousRight } from '../model/tokens.ts';
+import type { MemberRole } from '../shared/model/member-role.ts';
+import type { Environment } from '../shared/model/records.ts';
+import type { AnonymousRight } from '../shared/model/tokens.ts';
 
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
 export interface MemberOptions {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { isNetwork } from '../base/networks.ts';
-import { environmentProblem, parseEnvironment } from '../model/environment-names.ts';
+import { isNetwork } from '../shared/base/networks.ts';
+import { environmentProblem, parseEnvironment } from '../shared/model/environment-names.ts';
 import { durationSecondsOf } from './duration.ts';
 
 /** The valid values of a numeric option. Like every option, it arrives as text from a flag, a variable or a file. */

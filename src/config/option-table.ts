@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { memberRoles } from '../model/member-role.ts';
+import { memberRoles } from '../shared/model/member-role.ts';
 import { discoveryOptions } from './discovery-options.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { isLoopback } from '../base/loopback.ts';
-import { errorText } from '../base/text/error-text.ts';
-import { literalProblem } from '../base/text/literal-text.ts';
 import { warnFirst } from '../client/calls/warnings.ts';
+import { isLoopback } from '../shared/base/loopback.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
+import { literalProblem } from '../shared/base/text/literal-text.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
 import type { MemberOptions } from './member-options.ts';

@@ -1,5 +1,5 @@
 import { isScalar, parseDocument, visit } from 'yaml';
-import { repeatedKey } from '../base/text/json-text.ts';
+import { repeatedKey } from '../shared/base/text/json-text.ts';
 
 /**
  * Finds a field of a rule in `jwt-issuers` that a later field with the same name would replace. That can drop a

@@ -4,10 +4,10 @@
  */
 
 import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { secretsIn } from '../base/text/literal-text.ts';
 import type { RecordedOptions } from '../member/backup/backup.ts';
 import { fingerprintsOf } from '../member/backup/fingerprints.ts';
 import { restoreFileIn } from '../member/backup/restore-file.ts';
+import { secretsIn } from '../shared/base/text/literal-text.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type FileUse, ownersAlong } from './owner-rights.ts';
 import { readSavedFile } from './saved-file.ts';

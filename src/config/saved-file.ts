@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { literalProblem } from '../base/text/literal-text.ts';
-import { decodeSavedText } from '../base/text/saved-text.ts';
+import { literalProblem } from '../shared/base/text/literal-text.ts';
+import { decodeSavedText } from '../shared/base/text/saved-text.ts';
 import { type FileUse, withOwnerRights } from './owner-rights.ts';
 
 /**

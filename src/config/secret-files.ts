@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
+import { literalProblem, secretsIn } from '../shared/base/text/literal-text.ts';
 import { clusterSecret, token } from './option-schemas.ts';
 import type { FileUse } from './owner-rights.ts';
 import { readGuardedFile } from './saved-file.ts';

@@ -1,9 +1,9 @@
-import { checkStatuses } from '../model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
-import type { Instance } from '../model/machine.ts';
-import { defaultWeight, drainHolders, type StoredMaintenance, storedMaintenance } from '../model/maintenance.ts';
-import { presumptions, type Registration, type Status } from '../model/records.ts';
-import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
+import { checkStatuses } from '../shared/model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../shared/model/instance-header.ts';
+import type { Instance } from '../shared/model/machine.ts';
+import { defaultWeight, drainHolders, type StoredMaintenance, storedMaintenance } from '../shared/model/maintenance.ts';
+import { presumptions, type Registration, type Status } from '../shared/model/records.ts';
+import { registrationFromJson, registrationToJson } from '../shared/model/stored/logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
 
 /*

@@ -1,4 +1,4 @@
-import { inFairOrder } from '../base/fair-order.ts';
+import { inFairOrder } from '../shared/base/fair-order.ts';
 import {
   type CallingService,
   type CallReport,
@@ -11,9 +11,9 @@ import {
   isAlarming,
   type PeriodKind,
   type StoredCallReport,
-} from '../model/causes/call-reports.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import type { Environment } from '../model/records.ts';
+} from '../shared/model/causes/call-reports.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import type { Environment } from '../shared/model/records.ts';
 import { FailingPeriods } from './failing-periods.ts';
 
 const keptMs = 3_600_000;

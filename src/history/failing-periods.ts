@@ -10,7 +10,7 @@ import {
   minFailures,
   type PeriodKind,
   type StoredCallReport,
-} from '../model/causes/call-reports.ts';
+} from '../shared/model/causes/call-reports.ts';
 
 /** These limits apply to each kind of period. */
 const maxPeriods = 2_000;

@@ -1,12 +1,12 @@
-import { memoize } from '../base/memoize.ts';
-import { longStep, type Sliced, slice } from '../base/slices.ts';
-import type { PastChange } from '../model/history.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { isNodeInstance, nodeNameOf } from '../model/nodes/nodes.ts';
-import type { InstanceRecord, Metadata, Registration } from '../model/records.ts';
-import type { InstanceFilter } from '../model/service.ts';
-import { type FieldName, fields } from '../model/stored/fields.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
+import { memoize } from '../shared/base/memoize.ts';
+import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
+import type { PastChange } from '../shared/model/history.ts';
+import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
+import { isNodeInstance, nodeNameOf } from '../shared/model/nodes/nodes.ts';
+import type { InstanceRecord, Metadata, Registration } from '../shared/model/records.ts';
+import type { InstanceFilter } from '../shared/model/service.ts';
+import { type FieldName, fields } from '../shared/model/stored/fields.ts';
 import { reasonOf } from './change-reasons.ts';
 import { toChangeEvent } from './watching.ts';
 

@@ -1,11 +1,11 @@
-import { longStep, type Sliced, slice } from '../base/slices.ts';
-import { lowerBound } from '../base/sorted-keys.ts';
-import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
-import type { RegistryEvent } from '../model/machine.ts';
-import { datacenterOf, localDatacenter } from '../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../model/service.ts';
 import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
+import { lowerBound } from '../shared/base/sorted-keys.ts';
+import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../shared/model/history.ts';
+import type { RegistryEvent } from '../shared/model/machine.ts';
+import { datacenterOf, localDatacenter } from '../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../shared/model/service.ts';
 import { type EventHistory, isFailure } from './event-history.ts';
 import { timesOf } from './event-index.ts';
 import { groupingChanges, toPastChange } from './grouped-changes.ts';

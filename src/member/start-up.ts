@@ -1,13 +1,13 @@
-import type { Random } from '../base/clock.ts';
-import type { ReportGuard } from '../base/report-guard.ts';
-import { Scheduler } from '../base/runtime/scheduler.ts';
-import { inOneGo } from '../base/slices.ts';
 import type { History } from '../history/history.ts';
 import { isLocalEvent } from '../history/local-events.ts';
 import { initialMembership, memberIds } from '../raft/membership.ts';
 import { rostersLevel } from '../registry/levels.ts';
 import type { ProjectedState } from '../roster/projected-state.ts';
 import { lapseMs } from '../roster/roster.ts';
+import type { Random } from '../shared/base/clock.ts';
+import type { ReportGuard } from '../shared/base/report-guard.ts';
+import { Scheduler } from '../shared/base/runtime/scheduler.ts';
+import { inOneGo } from '../shared/base/slices.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
 import type { MemberFacilities } from './context/facilities.ts';

@@ -1,10 +1,10 @@
-import type { Command, Instance, Tombstone } from '../model/machine.ts';
-import type { Status } from '../model/records.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../registry/commands.ts';
 import { firstLevel } from '../registry/levels.ts';
 import { defaultRegistryLimits, RequestMemory, Tombstones } from '../registry/memories.ts';
 import { CaptureDecoder, emptySections, type RegistryCapture } from '../registry/snapshot.ts';
+import type { Command, Instance, Tombstone } from '../shared/model/machine.ts';
+import type { Status } from '../shared/model/records.ts';
 import type { OldData } from './format-5-reader.ts';
 
 /**

@@ -1,8 +1,8 @@
-import { type Check, type CheckResult, type CheckState, isProbed } from '../model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
-import type { Instance, Stamp } from '../model/machine.ts';
-import type { Registration } from '../model/records.ts';
-import { conditionOf } from '../model/traffic.ts';
+import { type Check, type CheckResult, type CheckState, isProbed } from '../shared/model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../shared/model/instance-header.ts';
+import type { Instance, Stamp } from '../shared/model/machine.ts';
+import type { Registration } from '../shared/model/records.ts';
+import { conditionOf } from '../shared/model/traffic.ts';
 
 /** The time at which the state of a check changes, and the revision that this change gets. */
 export interface CheckMoment extends Stamp {

@@ -1,14 +1,14 @@
 /** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
 
-import type { AuditReport } from '../model/access/audit.ts';
-import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
-import { checkOperations, fitsOlderReleases } from '../model/keys/transactions.ts';
-import type { Command, NotedMember, OpenTermCommand } from '../model/machine.ts';
-import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
-import { levelOfRegistration } from '../model/stored/fields.ts';
-import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
-import { parseExpectation } from '../model/validation/expectation-request.ts';
-import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../model/validation/validation.ts';
+import type { AuditReport } from '../shared/model/access/audit.ts';
+import { type CheckResult, checkStatuses, maxOutputBytes } from '../shared/model/checks/checks.ts';
+import { checkOperations, fitsOlderReleases } from '../shared/model/keys/transactions.ts';
+import type { Command, NotedMember, OpenTermCommand } from '../shared/model/machine.ts';
+import { checkSourcedRegistration } from '../shared/model/sources/source-puts.ts';
+import { levelOfRegistration } from '../shared/model/stored/fields.ts';
+import { registrationFromJson, registrationToJson } from '../shared/model/stored/logged-registration.ts';
+import { parseExpectation } from '../shared/model/validation/expectation-request.ts';
+import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../shared/model/validation/validation.ts';
 import type { CommandRow, Table, WireBodies } from './command-rows.ts';
 import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';

@@ -4,14 +4,14 @@
  * so the doubt applies to each instance of the node, unless callers have no other instance of that service.
  */
 
-import type { Sliced } from '../base/slices.ts';
-import { isProbed } from '../model/checks/checks.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import { unpackRegistration } from '../model/instance-header.ts';
-import { electionOf } from '../model/locks/election-groups.ts';
-import { isNodeInstance } from '../model/nodes/nodes.ts';
-import type { Registration } from '../model/records.ts';
-import { isServing, isTakenAsUp } from '../model/traffic.ts';
+import type { Sliced } from '../shared/base/slices.ts';
+import { isProbed } from '../shared/model/checks/checks.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import { unpackRegistration } from '../shared/model/instance-header.ts';
+import { electionOf } from '../shared/model/locks/election-groups.ts';
+import { isNodeInstance } from '../shared/model/nodes/nodes.ts';
+import type { Registration } from '../shared/model/records.ts';
+import { isServing, isTakenAsUp } from '../shared/model/traffic.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { sliceInstances } from './local-instances.ts';
 import { type LostLocks, sessionNodesOf } from './locks/lost-locks.ts';

@@ -1,10 +1,14 @@
 /** The rules that the state machine applies to the instances of separate environments and previews. */
 
-import { isFurther } from '../model/environment-names.ts';
-import { type EnvironmentRefusal, maxFurtherEnvironments, refusalOfMove } from '../model/environment-refusals.ts';
-import type { CommandRefusal, RegisterCommand } from '../model/machine.ts';
-import { ownerOf } from '../model/owners.ts';
-import type { Registration } from '../model/records.ts';
+import { isFurther } from '../shared/model/environment-names.ts';
+import {
+  type EnvironmentRefusal,
+  maxFurtherEnvironments,
+  refusalOfMove,
+} from '../shared/model/environment-refusals.ts';
+import type { CommandRefusal, RegisterCommand } from '../shared/model/machine.ts';
+import { ownerOf } from '../shared/model/owners.ts';
+import type { Registration } from '../shared/model/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
 /** Below `furtherEnvironmentsLevel`, no instance has a further environment, so nothing is refused. */

@@ -1,8 +1,15 @@
 /** Computes whether an instance is draining, and its weight, after a command. */
 
-import type { Instance, SetMaintenanceCommand } from '../model/machine.ts';
-import { defaultWeight, holdersOf, inService, maxWeight, orDefault, storedMaintenance } from '../model/maintenance.ts';
-import type { Registration } from '../model/records.ts';
+import type { Instance, SetMaintenanceCommand } from '../shared/model/machine.ts';
+import {
+  defaultWeight,
+  holdersOf,
+  inService,
+  maxWeight,
+  orDefault,
+  storedMaintenance,
+} from '../shared/model/maintenance.ts';
+import type { Registration } from '../shared/model/records.ts';
 import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
 import { causesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 

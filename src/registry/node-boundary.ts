@@ -10,14 +10,14 @@ import {
   type NodeLimit,
   owningNodeOf,
   owningNodeOfSession,
-} from '../model/access/node-limits.ts';
-import type { KeyEntry, KeyOperation } from '../model/keys/keys.ts';
-import { isOnTree, isWrite } from '../model/keys/transactions.ts';
-import type { Command, SetMaintenanceCommand } from '../model/machine.ts';
-import { nodeNameOf, silentSince, standsForNodes } from '../model/nodes/nodes.ts';
-import { isHosted } from '../model/owners.ts';
-import type { Registration } from '../model/records.ts';
-import type { InstanceKey } from '../model/service.ts';
+} from '../shared/model/access/node-limits.ts';
+import type { KeyEntry, KeyOperation } from '../shared/model/keys/keys.ts';
+import { isOnTree, isWrite } from '../shared/model/keys/transactions.ts';
+import type { Command, SetMaintenanceCommand } from '../shared/model/machine.ts';
+import { nodeNameOf, silentSince, standsForNodes } from '../shared/model/nodes/nodes.ts';
+import { isHosted } from '../shared/model/owners.ts';
+import type { Registration } from '../shared/model/records.ts';
+import type { InstanceKey } from '../shared/model/service.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { nodeNamed } from './catalog/node-instances.ts';
 import type { InstanceDrains } from './drains/instance-drains.ts';

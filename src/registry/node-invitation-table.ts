@@ -5,10 +5,10 @@ import {
   invitationIdOf,
   isEnrolledToken,
   type StoredNodeInvitation,
-} from '../model/access/node-invitations.ts';
-import { owningNodeOfSession } from '../model/access/node-limits.ts';
-import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../model/machine.ts';
-import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../model/tokens.ts';
+} from '../shared/model/access/node-invitations.ts';
+import { owningNodeOfSession } from '../shared/model/access/node-limits.ts';
+import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../shared/model/machine.ts';
+import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../shared/model/tokens.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { TokenTable } from './token-table.ts';

@@ -5,11 +5,11 @@
  * instance that had failed is presumed to be unhealthy, so that it is no fallback, and the reports still show it.
  */
 
-import type { CheckState } from '../model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../model/instance-header.ts';
-import { isEngineSilent } from '../model/nodes/engine-check.ts';
-import type { Presumption } from '../model/records.ts';
-import { conditionOf, isUnchecked } from '../model/traffic.ts';
+import type { CheckState } from '../shared/model/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../shared/model/instance-header.ts';
+import { isEngineSilent } from '../shared/model/nodes/engine-check.ts';
+import type { Presumption } from '../shared/model/records.ts';
+import { conditionOf, isUnchecked } from '../shared/model/traffic.ts';
 import { isExcused } from './check-states.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { hashOfText } from '../base/hashes.ts';
 import { checkCounts, parsed } from '../formats/stored-values.ts';
-import type { CommandRefusal, CommandResult } from '../model/machine.ts';
+import { hashOfText } from '../shared/base/hashes.ts';
+import type { CommandRefusal, CommandResult } from '../shared/model/machine.ts';
 import { stepsOf } from './keys/key-encoding.ts';
 
 /*

@@ -1,11 +1,15 @@
 /** The rows of `command-table.ts` for tokens, and for the invitations that create tokens. */
 
-import type { Enrolment } from '../model/access/node-invitations.ts';
-import { limitedReadersLevel } from '../model/access/read-limits.ts';
-import type { NodeInvitationCommand, TokenCommand } from '../model/machine.ts';
-import { type Rights, rightsOf } from '../model/tokens.ts';
-import { invitationId, parseNodeInvitationRequest, sha256 } from '../model/validation/node-invitation-request.ts';
-import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
+import type { Enrolment } from '../shared/model/access/node-invitations.ts';
+import { limitedReadersLevel } from '../shared/model/access/read-limits.ts';
+import type { NodeInvitationCommand, TokenCommand } from '../shared/model/machine.ts';
+import { type Rights, rightsOf } from '../shared/model/tokens.ts';
+import {
+  invitationId,
+  parseNodeInvitationRequest,
+  sha256,
+} from '../shared/model/validation/node-invitation-request.ts';
+import { parseTokenRequest, tokenName } from '../shared/model/validation/token-request.ts';
 import type { Table } from './command-rows.ts';
 
 /** One `note-token-use` command lists the hashes of at most this many tokens. */

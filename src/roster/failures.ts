@@ -1,13 +1,13 @@
 /** How and when an instance has failed, as far as its own record shows. */
 
-import { shortLine } from '../base/text/printable.ts';
-import { type CheckState, silenceCodeOf } from '../model/checks/checks.ts';
-import { isPartOfNode } from '../model/compat.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { instanceLabel } from '../model/nodes/instance-names.ts';
-import { agentCheckId, nodeNameOf, silentSince } from '../model/nodes/nodes.ts';
-import { isUnchecked } from '../model/traffic.ts';
-import type { Failure } from '../model/verdict.ts';
+import { shortLine } from '../shared/base/text/printable.ts';
+import { type CheckState, silenceCodeOf } from '../shared/model/checks/checks.ts';
+import { isPartOfNode } from '../shared/model/compat.ts';
+import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
+import { instanceLabel } from '../shared/model/nodes/instance-names.ts';
+import { agentCheckId, nodeNameOf, silentSince } from '../shared/model/nodes/nodes.ts';
+import { isUnchecked } from '../shared/model/traffic.ts';
+import type { Failure } from '../shared/model/verdict.ts';
 
 const maxOutputCharacters = 120;
 

@@ -4,8 +4,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { copyOf } from '../base/text/own-copy.ts';
-import type { Failure } from '../model/verdict.ts';
+import { copyOf } from '../shared/base/text/own-copy.ts';
+import type { Failure } from '../shared/model/verdict.ts';
 import type { Series } from './crash-loops.ts';
 import type { InstanceObservation } from './observations.ts';
 

@@ -6,7 +6,7 @@
  * `placeFor` and `claim` guess which vacancy an instance fills, `arrive` whether it is surplus, and `boot` why one stopped.
  */
 
-import type { VacancyKind } from '../model/verdict.ts';
+import type { VacancyKind } from '../shared/model/verdict.ts';
 import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './crash-loops.ts';
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';

@@ -1,7 +1,7 @@
-import { siteOfHeader } from '../model/drains/addresses.ts';
-import { endpointOf } from '../model/endpoints.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import { isServing } from '../model/traffic.ts';
+import { siteOfHeader } from '../shared/model/drains/addresses.ts';
+import { endpointOf } from '../shared/model/endpoints.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import { isServing } from '../shared/model/traffic.ts';
 import { shortSite } from './footprint.ts';
 import type { Occupant } from './places.ts';
 

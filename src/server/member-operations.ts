@@ -2,7 +2,7 @@ import type { OperatorService } from '../api/api-options.ts';
 import { isEveryInterface } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
 import type { Member } from '../member/member.ts';
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../shared/model/errors.ts';
 import type { Inviter } from './inviter.ts';
 import { explainNoMajority } from './no-majority.ts';
 

@@ -1,7 +1,7 @@
-import { copyOf } from '../base/own-memory.ts';
 import { partsOf, readStoredBlock } from '../codec/block.ts';
 import { checksum } from '../codec/checksum.ts';
 import type { Entry, HardState, LogStart } from '../raft/types.ts';
+import { copyOf } from '../shared/base/own-memory.ts';
 import { StorageDamagedError } from './storage.ts';
 
 /*

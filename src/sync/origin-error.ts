@@ -1,4 +1,4 @@
-import { errorText } from '../base/text/error-text.ts';
+import { errorText } from '../shared/base/text/error-text.ts';
 
 /**
  * Why an origin cannot be used:

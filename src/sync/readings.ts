@@ -1,5 +1,5 @@
-import { backoffMs, jittered } from '../base/backoff.ts';
 import { type Facilities, sleep } from '../client/calls/facilities.ts';
+import { backoffMs, jittered } from '../shared/base/backoff.ts';
 import { OriginError } from './origin-error.ts';
 import { type SyncLog, type SyncProblem, SyncProblems } from './problems.ts';
 

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers';
-import type { Clock } from '../base/clock.ts';
-import { systemClock } from '../base/runtime/system-facilities.ts';
+import type { Clock } from '../shared/base/clock.ts';
+import { systemClock } from '../shared/base/runtime/system-facilities.ts';
 
 /** This many turns of the event loop are enough to write, commit and apply whatever a timer has started. */
 const turnsPerTimer = 8;

@@ -1,5 +1,5 @@
-import { RegistryError } from '../model/errors.ts';
-import { maxItemsPerChange, type SourceInstance, type SourceService } from '../model/sources/sources.ts';
+import { RegistryError } from '../shared/model/errors.ts';
+import { maxItemsPerChange, type SourceInstance, type SourceService } from '../shared/model/sources/sources.ts';
 
 /** An instance as its own region lists it. Its copy has the name of the region and a hyphen before the id. */
 export type RegionInstance = Omit<SourceInstance, 'consul'>;

@@ -1,8 +1,8 @@
-import { inOwnMemory } from '../base/own-memory.ts';
 import { partsOf, readBlock } from '../codec/block.ts';
 import { loadCodec } from '../codec/load-proto.ts';
 import { memberIds } from '../raft/membership.ts';
 import type { Entry, Membership, Role } from '../raft/types.ts';
+import { inOwnMemory } from '../shared/base/own-memory.ts';
 import type { PeerIdentity, PeerMessage } from './transport.ts';
 
 /** The messages that one member sends to another in one gRPC message, with their envelope. */

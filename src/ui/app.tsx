@@ -1,5 +1,5 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { defaultDatacenter } from '../model/regions/datacenters.ts';
+import { defaultDatacenter } from '../shared/model/regions/datacenters.ts';
 import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';

@@ -5,7 +5,7 @@ const sharedModules =
 
 /** The page of a service needs all of these small modules, and they compress better together. */
 const instanceModules =
-  /\/src\/(model\/(endpoints|traffic|stored\/fields|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/(change|whole)-list)))\.tsx?$/;
+  /\/src\/(shared\/model\/(endpoints|traffic|stored\/fields|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/(change|whole)-list)))\.tsx?$/;
 
 export default defineConfig({
   root: import.meta.dirname,

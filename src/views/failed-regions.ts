@@ -1,15 +1,15 @@
-import { type Sliced, slice, sorting } from '../base/slices.ts';
-import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { isPreview } from '../model/environment-names.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
-import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { unhealthySince } from '../roster/failures.ts';
+import { type Sliced, slice, sorting } from '../shared/base/slices.ts';
+import { TopN } from '../shared/base/top-n.ts';
+import { isPreview } from '../shared/model/environment-names.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
+import type { FailedRegion } from '../shared/model/overview.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 
 const maxRegions = 10;

@@ -1,19 +1,29 @@
 /** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
-import { type Sliced, slice } from '../base/slices.ts';
-import { TopN } from '../base/top-n.ts';
-import { clashText } from '../model/consul/spellings.ts';
-import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
-import { isPreview } from '../model/environment-names.ts';
-import { unpackRegistration } from '../model/instance-header.ts';
-import { holdersOf } from '../model/maintenance.ts';
-import { membersService } from '../model/members-service.ts';
-import { standsForNodes } from '../model/nodes/nodes.ts';
-import type { Overview, ServiceNote } from '../model/overview.ts';
-import { assumedEnvironment } from '../model/records.ts';
-import { type EnvironmentVerdict, servingText, type Verdict, verdictsOutsidePreviews } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';
+import { type Sliced, slice } from '../shared/base/slices.ts';
+import { TopN } from '../shared/base/top-n.ts';
+import { clashText } from '../shared/model/consul/spellings.ts';
+import {
+  type Drained,
+  drainedInstanceOf,
+  isListedBefore,
+  maxDrained,
+} from '../shared/model/drains/drained-instance.ts';
+import { isPreview } from '../shared/model/environment-names.ts';
+import { unpackRegistration } from '../shared/model/instance-header.ts';
+import { holdersOf } from '../shared/model/maintenance.ts';
+import { membersService } from '../shared/model/members-service.ts';
+import { standsForNodes } from '../shared/model/nodes/nodes.ts';
+import type { Overview, ServiceNote } from '../shared/model/overview.ts';
+import { assumedEnvironment } from '../shared/model/records.ts';
+import {
+  type EnvironmentVerdict,
+  servingText,
+  type Verdict,
+  verdictsOutsidePreviews,
+} from '../shared/model/verdict.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import type { CallFinding } from './verdict/calls.ts';

@@ -3,13 +3,18 @@
  * reported only here: they give their own service no problem, so a dead host is no outage of that service.
  */
 
-import { type Sliced, slice } from '../base/slices.ts';
-import { TopN } from '../base/top-n.ts';
-import type { Refusals } from '../model/causes/refused-heartbeats.ts';
-import { keyOfNode } from '../model/compat.ts';
-import { unpackRegistration } from '../model/instance-header.ts';
-import type { Instance } from '../model/machine.ts';
-import type { NodeProblem } from '../model/nodes/node-problems.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
+import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
+import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
+import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
+import { graceMs } from '../roster/roster.ts';
+import { type Sliced, slice } from '../shared/base/slices.ts';
+import { TopN } from '../shared/base/top-n.ts';
+import type { Refusals } from '../shared/model/causes/refused-heartbeats.ts';
+import { keyOfNode } from '../shared/model/compat.ts';
+import { unpackRegistration } from '../shared/model/instance-header.ts';
+import type { Instance } from '../shared/model/machine.ts';
+import type { NodeProblem } from '../shared/model/nodes/node-problems.ts';
 import {
   isExternal,
   isNodeInstance,
@@ -17,15 +22,10 @@ import {
   nodeOfRecord,
   silentSince,
   standsForNodes,
-} from '../model/nodes/nodes.ts';
-import { type RefusedService, refusalText, refusedServicesOf } from '../model/nodes/refused-services.ts';
-import type { Overview } from '../model/overview.ts';
-import { isServing } from '../model/traffic.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
-import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
-import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
-import { graceMs } from '../roster/roster.ts';
+} from '../shared/model/nodes/nodes.ts';
+import { type RefusedService, refusalText, refusedServicesOf } from '../shared/model/nodes/refused-services.ts';
+import type { Overview } from '../shared/model/overview.ts';
+import { isServing } from '../shared/model/traffic.ts';
 import { listOf, quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;

@@ -1,19 +1,4 @@
-import { longStep, type Sliced, slice } from '../base/slices.ts';
-import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { isPreview } from '../model/environment-names.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { instanceLabel } from '../model/nodes/instance-names.ts';
-import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
-import { standingOf } from '../model/traffic.ts';
-import {
-  countFailing,
-  type EnvironmentVerdict,
-  servingOf,
-  type Verdict,
-  verdictsOf,
-  withoutPreviews,
-} from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
@@ -23,6 +8,21 @@ import { deadline } from '../registry/leases.ts';
 import { rostersLevel } from '../registry/levels.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
+import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
+import { leadingNames, TopN } from '../shared/base/top-n.ts';
+import { isPreview } from '../shared/model/environment-names.ts';
+import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
+import { instanceLabel } from '../shared/model/nodes/instance-names.ts';
+import type { Overview, Problem, ProblemKind, Unserved } from '../shared/model/overview.ts';
+import { standingOf } from '../shared/model/traffic.ts';
+import {
+  countFailing,
+  type EnvironmentVerdict,
+  servingOf,
+  type Verdict,
+  verdictsOf,
+  withoutPreviews,
+} from '../shared/model/verdict.ts';
 import { countsOfEnvironments } from './environments.ts';
 import { Facts, toServiceFact } from './facts/index.ts';
 import { FailedRegions } from './failed-regions.ts';

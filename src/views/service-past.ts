@@ -1,17 +1,17 @@
 /** What the history adds to a problem of the overview: how the number of serving instances has changed. */
 
-import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { isPreview } from '../model/environment-names.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import type { RegistryEvent } from '../model/machine.ts';
-import type { Problem } from '../model/overview.ts';
-import type { Environment } from '../model/records.ts';
-import { isServing } from '../model/traffic.ts';
 import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
+import { type Sliced, slice } from '../shared/base/slices.ts';
+import { isPreview } from '../shared/model/environment-names.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import type { RegistryEvent } from '../shared/model/machine.ts';
+import type { Problem } from '../shared/model/overview.ts';
+import type { Environment } from '../shared/model/records.ts';
+import { isServing } from '../shared/model/traffic.ts';
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;

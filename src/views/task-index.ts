@@ -1,16 +1,16 @@
 import MiniSearch from 'minisearch';
 import semver from 'semver';
-import { longStep, type Sliced, slice } from '../base/slices.ts';
-import type { ServiceNode } from '../model/dependencies.ts';
-import type { Instance } from '../model/machine.ts';
-import type { Registration } from '../model/records.ts';
-import type { CapabilityQuery } from '../model/service.ts';
-import { conditionOf, never } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { rankForAgents } from '../search/rank.ts';
-import { searchedTextOf } from '../search/searched-text.ts';
-import { termsOf, weightedTermsOf } from '../search/terms.ts';
+import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
+import type { ServiceNode } from '../shared/model/dependencies.ts';
+import type { Instance } from '../shared/model/machine.ts';
+import type { Registration } from '../shared/model/records.ts';
+import type { CapabilityQuery } from '../shared/model/service.ts';
+import { conditionOf, never } from '../shared/model/traffic.ts';
+import { rankForAgents } from '../shared/search/rank.ts';
+import { searchedTextOf } from '../shared/search/searched-text.ts';
+import { termsOf, weightedTermsOf } from '../shared/search/terms.ts';
 
 /** The estimated heap that the index needs for each distinct term, and for each character of the indexed terms. */
 const bytesPerTerm = 700;

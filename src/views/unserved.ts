@@ -1,12 +1,13 @@
-import { type Sliced, slice } from '../base/slices.ts';
-import { leaderLookupOf } from '../model/advice/unserved.ts';
-import { endpointsOf } from '../model/endpoints.ts';
-import type { InstanceHeader } from '../model/instance-header.ts';
-import { unpackRegistration } from '../model/instance-header.ts';
-import { electionOf } from '../model/locks/election-groups.ts';
-import type { RegistryEvent } from '../model/machine.ts';
-import type { Unserved } from '../model/overview.ts';
-import type { Environment } from '../model/records.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { type Sliced, slice } from '../shared/base/slices.ts';
+import { leaderLookupOf } from '../shared/model/advice/unserved.ts';
+import { endpointsOf } from '../shared/model/endpoints.ts';
+import type { InstanceHeader } from '../shared/model/instance-header.ts';
+import { unpackRegistration } from '../shared/model/instance-header.ts';
+import { electionOf } from '../shared/model/locks/election-groups.ts';
+import type { RegistryEvent } from '../shared/model/machine.ts';
+import type { Unserved } from '../shared/model/overview.ts';
+import type { Environment } from '../shared/model/records.ts';
 import {
   choiceOf,
   conditionOf,
@@ -16,9 +17,8 @@ import {
   type TrafficState,
   traffic,
   trafficInterfaces,
-} from '../model/traffic.ts';
-import { xdsEndpointOf } from '../model/xds/endpoint.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
+} from '../shared/model/traffic.ts';
+import { xdsEndpointOf } from '../shared/model/xds/endpoint.ts';
 
 /** A handover with the default times has ended 30 s after the former leader's last heartbeat. */
 const handoverMs = 35_000;

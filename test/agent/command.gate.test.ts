@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { followTokenFile } from '../../src/agent/token-file.ts';
-import { remoteCallerMark } from '../../src/listeners/agent-protocol.ts';
+import { remoteCallerMark } from '../../src/shared/listeners/agent-protocol.ts';
 import { startInside } from '../api/servers.ts';
 import { run } from '../cli/command-line.ts';
 import { filesBelow, follow, read, typeScriptImports } from '../structure/imports.ts';

@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
-import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
+import { nodeCriticalSeconds } from '../../src/shared/model/nodes/node-times.ts';
 import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
 import { freePorts } from '../harness/cluster.ts';

@@ -10,7 +10,7 @@ import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { type Operation, operations } from '../../src/api/operations.ts';
 import type { ApiEndpoint } from '../../src/api/rest/contract/endpoint.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
-import { andThen } from '../../src/base/eventually.ts';
+import { andThen } from '../../src/shared/base/eventually.ts';
 import { destroySession } from '../http2/destroy-session.ts';
 import { endpoints as allEndpoints, methods as allMethods, messageFor, pathOf } from './all-operations.ts';
 import { validRegistration } from './bad-input-cases.ts';

@@ -14,7 +14,7 @@ import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
 import * as sourceEndpoints from '../../src/api/rest/contract/source-operations.ts';
 import * as tokenEndpoints from '../../src/api/rest/contract/token-operations.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
-import { serviceOf } from '../../src/wire/protocol.ts';
+import { serviceOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { FakeRegistry } from './fake-registry.ts';
 

@@ -3,9 +3,9 @@ import {
   parseClaimRequest,
   parseClaimWait,
   parseRevocation,
-} from '../../src/model/locks/lock-requests.ts';
-import type { ClaimRecord, LockKey, LockService } from '../../src/model/locks/locks.ts';
-import type { CallOptions } from '../../src/model/service.ts';
+} from '../../src/shared/model/locks/lock-requests.ts';
+import type { ClaimRecord, LockKey, LockService } from '../../src/shared/model/locks/locks.ts';
+import type { CallOptions } from '../../src/shared/model/service.ts';
 import type { FakeRegistry } from './fake-registry.ts';
 
 /**

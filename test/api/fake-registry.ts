@@ -1,21 +1,23 @@
-import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges } from '../../src/history/past-changes.ts';
-import type { Explanation, WhyQuery } from '../../src/model/causes/explanation.ts';
-import type { DependencyGraph } from '../../src/model/dependencies.ts';
-import type { NodeMaintenanceResult } from '../../src/model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../src/model/drains/node-request.ts';
-import { RegistryError } from '../../src/model/errors.ts';
-import type { ExpectationResult } from '../../src/model/expectation.ts';
-import { byFigure, type FigureHistory } from '../../src/model/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../src/model/history.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { Instance } from '../../src/model/machine.ts';
-import { defaultWeight, HealthyFirst, shownOf } from '../../src/model/maintenance.ts';
-import type { Overview, SearchQuery, WatcherRecord } from '../../src/model/overview.ts';
-import { cursorAfter, parseCursor } from '../../src/model/queries/cursor.ts';
-import { matchesAs, statusFor } from '../../src/model/queries/filters.ts';
-import type { StreamedEvent } from '../../src/model/queries/grouped-watch.ts';
+import { Catalog } from '../../src/registry/catalog/catalog.ts';
+import { Rosters } from '../../src/roster/rosters.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
+import type { DependencyGraph } from '../../src/shared/model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../src/shared/model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../src/shared/model/drains/node-request.ts';
+import { RegistryError } from '../../src/shared/model/errors.ts';
+import type { ExpectationResult } from '../../src/shared/model/expectation.ts';
+import { byFigure, type FigureHistory } from '../../src/shared/model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../src/shared/model/history.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import type { Instance } from '../../src/shared/model/machine.ts';
+import { defaultWeight, HealthyFirst, shownOf } from '../../src/shared/model/maintenance.ts';
+import type { Overview, SearchQuery, WatcherRecord } from '../../src/shared/model/overview.ts';
+import { cursorAfter, parseCursor } from '../../src/shared/model/queries/cursor.ts';
+import { matchesAs, statusFor } from '../../src/shared/model/queries/filters.ts';
+import type { StreamedEvent } from '../../src/shared/model/queries/grouped-watch.ts';
 import type {
   ChangeType,
   DeregistrationResult,
@@ -31,7 +33,7 @@ import type {
   ResignationResult,
   Status,
   WatchEvent,
-} from '../../src/model/records.ts';
+} from '../../src/shared/model/records.ts';
 import type {
   CallOptions,
   CapabilityQuery,
@@ -49,9 +51,9 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../src/model/service.ts';
-import { parseCallReport } from '../../src/model/validation/call-report-request.ts';
-import { parseExpectation } from '../../src/model/validation/expectation-request.ts';
+} from '../../src/shared/model/service.ts';
+import { parseCallReport } from '../../src/shared/model/validation/call-report-request.ts';
+import { parseExpectation } from '../../src/shared/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
   parseHeartbeatTarget,
@@ -61,9 +63,7 @@ import {
   parseResignation,
   parseUpdate,
   updated,
-} from '../../src/model/validation/validation.ts';
-import { Catalog } from '../../src/registry/catalog/catalog.ts';
-import { Rosters } from '../../src/roster/rosters.ts';
+} from '../../src/shared/model/validation/validation.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { searching } from '../../src/views/search.ts';
 import { waitFor } from '../harness/wait-for.ts';

@@ -1,6 +1,10 @@
-import type { CallOptions } from '../../src/model/service.ts';
-import { defaultSourceTimes, type SourceService } from '../../src/model/sources/sources.ts';
-import { parseOpenSource, parseSourceChange, parseSourceKey } from '../../src/model/validation/source-requests.ts';
+import type { CallOptions } from '../../src/shared/model/service.ts';
+import { defaultSourceTimes, type SourceService } from '../../src/shared/model/sources/sources.ts';
+import {
+  parseOpenSource,
+  parseSourceChange,
+  parseSourceKey,
+} from '../../src/shared/model/validation/source-requests.ts';
 import type { FakeRegistry } from './fake-registry.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import { parseInstanceFilter } from '../../src/model/queries/queries.ts';
-import { parseRegistration, parseUpdate, updated } from '../../src/model/validation/validation.ts';
-import { messageOf } from '../../src/wire/protocol.ts';
+import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import { parseInstanceFilter } from '../../src/shared/model/queries/queries.ts';
+import { parseRegistration, parseUpdate, updated } from '../../src/shared/model/validation/validation.ts';
 import { heapUsed } from '../garbage.ts';
 import { startInside } from './servers.ts';
 

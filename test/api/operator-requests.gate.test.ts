@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { memberRoles } from '../../src/model/member-role.ts';
-import { schema } from '../../src/wire/schema.ts';
+import { schema } from '../../src/shared/grpc-messages/schema.ts';
+import { memberRoles } from '../../src/shared/model/member-role.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { RawClient } from './grpc/grpc-calls.ts';
 import { errorOf, send } from './http.ts';

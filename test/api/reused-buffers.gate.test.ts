@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { borrowBuffer, returnBuffer } from '../../src/base/runtime/response-buffers.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
+import { borrowBuffer, returnBuffer } from '../../src/shared/base/runtime/response-buffers.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { call, registration } from '../harness/rest.ts';
 

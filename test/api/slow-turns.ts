@@ -1,5 +1,5 @@
 import { expect, onTestFinished, vi } from 'vitest';
-import { type Lane, processScheduler } from '../../src/base/runtime/scheduler.ts';
+import { type Lane, processScheduler } from '../../src/shared/base/runtime/scheduler.ts';
 
 /**
  * Makes each look at the clock take 10 ms, so that a turn of the event loop has time for one request.

@@ -1,9 +1,9 @@
-/** Generated from the table in `src/model/traffic.ts`: each state, alone and beside each other state, through each interface. */
+/** Generated from the table in `src/shared/model/traffic.ts`: each state, alone and beside each other state, through each interface. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { CheckStatus } from '../../src/model/checks/checks.ts';
-import type { InstanceRecord } from '../../src/model/records.ts';
+import type { CheckStatus } from '../../src/shared/model/checks/checks.ts';
+import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import {
   conditionOfRecord,
   never,
@@ -11,7 +11,7 @@ import {
   type TrafficState,
   traffic,
   trafficInterfaces,
-} from '../../src/model/traffic.ts';
+} from '../../src/shared/model/traffic.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { copyOf, type RegionCopy } from '../../src/sync/regions/copies.ts';
 import { runPython } from '../harness/python.ts';

@@ -1,22 +1,22 @@
 import { defineConfig } from 'vitest/config';
 
-const registry = 'src/{base,base/text,model/**,consul/**,search,formats,registry/**,history,views}/*.ts';
+const registry = 'src/{shared/{base,base/text,model/**,consul/**,search},formats,registry/**,history,views}/*.ts';
 
 /** `npm run tool -- coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
     include: [
-      'test/{raft,base,model,consul,formats,registry,history,views}/**/*.test.ts',
+      'test/{raft,shared/{base,model,consul},formats,registry,history,views}/**/*.test.ts',
       'test/branches/simulated-seeds.ts',
     ],
-    exclude: ['test/base/runtime/**', 'test/history/archive/**'],
+    exclude: ['test/shared/base/runtime/**', 'test/history/archive/**'],
     // Measuring makes everything slower.
     testTimeout: 120_000,
     coverage: {
       enabled: true,
       provider: 'v8',
       include: ['src/raft/**', registry],
-      exclude: ['src/model/advice/advice-text.ts'],
+      exclude: ['src/shared/model/advice/advice-text.ts'],
       reporter: ['text', 'json'],
       reportsDirectory: 'coverage',
       thresholds: { 'src/raft/**': { branches: 98 }, [registry]: { branches: 98 } },

@@ -1,11 +1,11 @@
 import { EventEmitter } from 'node:events';
 import type { Command } from 'commander';
 import { describe, expect, it } from 'vitest';
-import { version } from '../../src/base/runtime/version.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { exitCodes } from '../../src/cli/terminal/exit-codes.ts';
 import { connectionHeading, fitText } from '../../src/cli/terminal/help.ts';
 import { optionTable, variableOf } from '../../src/config/option-table.ts';
+import { version } from '../../src/shared/base/runtime/version.ts';
 import { run } from './command-line.ts';
 
 const io = {

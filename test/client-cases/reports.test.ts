@@ -10,9 +10,9 @@ import { Balancer, type Target } from '../../src/client/by-name/balancer.ts';
 import { BalancedCall } from '../../src/client/by-name/call.ts';
 import type { Outcome } from '../../src/client/by-name/outcomes.ts';
 import { Reporter } from '../../src/client/by-name/reporter.ts';
-import type { CallReport } from '../../src/model/causes/call-reports.ts';
-import { type ErrorCode, RegistryError } from '../../src/model/errors.ts';
-import type { InstanceRecord } from '../../src/model/records.ts';
+import type { CallReport } from '../../src/shared/model/causes/call-reports.ts';
+import { type ErrorCode, RegistryError } from '../../src/shared/model/errors.ts';
+import type { InstanceRecord } from '../../src/shared/model/records.ts';
 
 interface Step {
   change?: Record<string, object>;

@@ -4,7 +4,7 @@ import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import type { ManifestClient } from '../../src/client/manifest-client.ts';
-import type { CallOptions } from '../../src/model/service.ts';
+import type { CallOptions } from '../../src/shared/model/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../api/servers.ts';
 import { PausableProxy } from '../transport/tcp.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Access } from '../../src/api/access/access.ts';
 import { isExpiredToken } from '../../src/client/older-errors.ts';
-import { RegistryError } from '../../src/model/errors.ts';
+import { RegistryError } from '../../src/shared/model/errors.ts';
 
 test('an expired token is recognised by its problem, and by the message of an older release', () => {
   const access = new Access({ authToken: null });

@@ -1,5 +1,5 @@
-import type { InstanceRecord, Status, WatchEvent } from '../../src/model/records.ts';
-import type { WatchOptions, WatchQuery } from '../../src/model/service.ts';
+import type { InstanceRecord, Status, WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchOptions, WatchQuery } from '../../src/shared/model/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { waitFor } from '../harness/wait-for.ts';
 

@@ -1,11 +1,11 @@
 /** No entry of a list or a table in a member's configuration is dropped in silence. */
 import { Command } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { inNetworks } from '../../src/base/networks.ts';
 import { flagOf } from '../../src/cli/options/member-flags.ts';
 import { warningsOf } from '../../src/config/describe-options.ts';
 import { optionTable } from '../../src/config/option-table.ts';
 import { readOptions } from '../../src/config/options.ts';
+import { inNetworks } from '../../src/shared/base/networks.ts';
 import { saved } from '../server/security/jwt/issuer.ts';
 
 const ofFile = (text: string) => readOptions({ flags: {}, environment: {}, configFile: saved(text) });

@@ -6,7 +6,7 @@ import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildManual } from '../../scripts/manual/site.ts';
 import { serveManual } from '../../src/api/rest/web-ui.ts';
-import { anchorOf, manualReferences } from '../../src/base/text/manual-pages.ts';
+import { anchorOf, manualReferences } from '../../src/shared/base/text/manual-pages.ts';
 
 const project = fileURLToPath(new URL('../..', import.meta.url));
 const read = (path: string) => readFileSync(join(project, path), 'utf8');

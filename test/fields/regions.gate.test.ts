@@ -10,9 +10,9 @@ import { RegistryCalls } from '../../src/client/calls/registry-calls.ts';
 import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
 import { restTransport } from '../../src/client/rest/rest-member.ts';
 import type { Member } from '../../src/member/member.ts';
-import type { AnyWatchEvent } from '../../src/model/records.ts';
-import type { InstanceKey, ListQuery, WatchQuery } from '../../src/model/service.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
+import type { AnyWatchEvent } from '../../src/shared/model/records.ts';
+import type { InstanceKey, ListQuery, WatchQuery } from '../../src/shared/model/service.ts';
 import { SteppingClock } from '../member/hand-clock.ts';
 import { MemoryCluster } from '../member/memory-cluster.ts';
 

@@ -14,13 +14,13 @@ import { validRegistration } from '../../src/cli/options/valid-registration.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import { restoreBackup, saveBackup } from '../../src/member/backup/backup-files.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { InstanceRecord, RegistrationBody } from '../../src/model/records.ts';
-import { written } from '../../src/model/stored/logged-registration.ts';
-import { parseRegistration } from '../../src/model/validation/validation.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
-import { messageOf } from '../../src/wire/protocol.ts';
+import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import type { InstanceRecord, RegistrationBody } from '../../src/shared/model/records.ts';
+import { written } from '../../src/shared/model/stored/logged-registration.ts';
+import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
 import { send } from '../api/http.ts';
 import { run } from '../cli/command-line.ts';
 import { MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
@@ -42,11 +42,11 @@ function recordOf(body: RegistrationBody): InstanceRecord {
 }
 
 describe.each(samples)('a registration with %s', (_, body) => {
-  test('is validated and stored whole (src/model/stored/logged-registration.ts, src/model/checks/check-schemas.ts)', () => {
+  test('is validated and stored whole (src/shared/model/stored/logged-registration.ts, src/shared/model/checks/check-schemas.ts)', () => {
     expect(JSON.parse(written(parsed(body)))).toEqual(body);
   });
 
-  test('comes back from the log and from a snapshot (src/model/stored/logged-registration.ts)', () => {
+  test('comes back from the log and from a snapshot (src/shared/model/stored/logged-registration.ts)', () => {
     const state = machineWith(body);
     for (const each of [state, throughSnapshot(state)]) {
       expect([...each.catalog.all()].map(({ registration }) => JSON.parse(written(registration)))).toEqual([body]);

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
 import { BlockDecoder, BlockEncoder } from '../../src/formats/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../src/formats/instance-lines.ts';
-import type { Instance } from '../../src/model/machine.ts';
-import type { StoredMaintenance } from '../../src/model/maintenance.ts';
-import type { Registration } from '../../src/model/records.ts';
+import { blocksLevel } from '../../src/registry/levels.ts';
+import type { Instance } from '../../src/shared/model/machine.ts';
+import type { StoredMaintenance } from '../../src/shared/model/maintenance.ts';
+import type { Registration } from '../../src/shared/model/records.ts';
 import {
   memoryOf,
   registrationFromJson,
   registrationToJson,
   withText,
   written,
-} from '../../src/model/stored/logged-registration.ts';
-import { blocksLevel } from '../../src/registry/levels.ts';
+} from '../../src/shared/model/stored/logged-registration.ts';
 import {
   bytesOf,
   captureOf,

@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { ClusterStatus } from '../../src/model/service.ts';
+import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { v8Flags } from './v8-flags.ts';
 import { waitFor } from './wait-for.ts';
 

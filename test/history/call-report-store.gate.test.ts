@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { CallReportStore } from '../../src/history/call-report-store.ts';
-import { type CallReport, isAlarming } from '../../src/model/causes/call-reports.ts';
+import { type CallReport, isAlarming } from '../../src/shared/model/causes/call-reports.ts';
 import { heapUsed } from '../garbage.ts';
 
 function report(id: string, failures = 10, name = 'shop', lease_id = 1): CallReport {

@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
-import { Scheduler } from '../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { History } from '../../src/history/history.ts';
+import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
 import { listed } from '../registry/instances.ts';
 

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { inOneGo, type Sliced } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges, type ReadPage } from '../../src/history/past-changes.ts';
-import type { HistoryQuery, PastChange } from '../../src/model/history.ts';
-import type { ApplyOutcome } from '../../src/model/machine.ts';
-import { slicesOfSlow } from '../base/pauses.ts';
+import { inOneGo, type Sliced } from '../../src/shared/base/slices.ts';
+import type { HistoryQuery, PastChange } from '../../src/shared/model/history.ts';
+import type { ApplyOutcome } from '../../src/shared/model/machine.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
+import { slicesOfSlow } from '../shared/base/pauses.ts';
 
 let machine: MachineDriver;
 let history: EventHistory;

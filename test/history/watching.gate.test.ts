@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { concerns, toChangeEvent, topicsFor, topicsOf } from '../../src/history/watching.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
-import type { ChangeType, Metadata, Status } from '../../src/model/records.ts';
-import type { InstanceFilter } from '../../src/model/service.ts';
-import { parseRegistration } from '../../src/model/validation/validation.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { ChangeType, Metadata, Status } from '../../src/shared/model/records.ts';
+import type { InstanceFilter } from '../../src/shared/model/service.ts';
+import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
 
 function instance(metadata: Metadata = {}, status: Status = 'up', leaseId = 1): Instance {
   const body = { name: 'web', id: 'web-1', version: '1.0.0', interfaces: { CLI: 'web' }, metadata };

@@ -1,6 +1,6 @@
-import type { Command, CommandResult, Instance } from '../../src/model/machine.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import type { Command, CommandResult, Instance } from '../../src/shared/model/machine.ts';
 import { instancesOf } from '../registry/instances.ts';
 import type { Draw } from './generate.ts';
 import type { AppendMapInput, AppendMapOutput } from './models/append-map.ts';

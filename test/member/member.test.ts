@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import type { ServedRegistry } from '../../src/model/service.ts';
+import type { ServedRegistry } from '../../src/shared/model/service.ts';
 import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';

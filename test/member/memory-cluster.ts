@@ -1,11 +1,11 @@
 import { pino } from 'pino';
-import type { Clock } from '../../src/base/clock.ts';
-import { systemRandom } from '../../src/base/runtime/system-facilities.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { Member } from '../../src/member/member.ts';
-import type { Probes } from '../../src/model/checks/probes.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { Clock } from '../../src/shared/base/clock.ts';
+import { systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
+import type { Probes } from '../../src/shared/model/checks/probes.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';

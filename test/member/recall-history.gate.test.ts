@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { Scheduler } from '../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { History } from '../../src/history/history.ts';
 import { recallHistory } from '../../src/member/start-up.ts';
+import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 
 test.each([

@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
-import { systemRandom } from '../../src/base/runtime/system-facilities.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { openOrInitialise } from '../../src/member/start-up.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
+import { systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { StagedSnapshot } from '../../src/storage/snapshot-file.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Founding } from '../../src/member/membership/founding.ts';
-import { has } from '../../src/model/advice/findings.ts';
 import type { Founder } from '../../src/raft/types.ts';
+import { has } from '../../src/shared/model/advice/findings.ts';
 
 type Data = Pick<Founder, 'restored' | 'migratedIndex'>;
 

@@ -103,7 +103,7 @@ test.skipIf(process.platform !== 'linux')('the process for probes starts again, 
 });
 
 test('the process for probes ends if its member has ended while it was starting', async () => {
-  const child = fork(join(projectDirectory, 'dist/probes/probe-main.js'), ['{"allowed":[],"only":[]}'], {
+  const child = fork(join(projectDirectory, 'dist/shared/probes/probe-main.js'), ['{"allowed":[],"only":[]}'], {
     execArgv: [],
   });
   onTestFinished(() => void child.kill('SIGKILL'));

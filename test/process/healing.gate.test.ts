@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { roleOf } from '../../src/model/member-role.ts';
+import { roleOf } from '../../src/shared/model/member-role.ts';
 import { startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 

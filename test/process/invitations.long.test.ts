@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../src/model/service.ts';
+import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { run as runCommand } from '../cli/command-line.ts';
 import { fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
 import { v8Flags } from '../harness/v8-flags.ts';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
 import { expect, onTestFinished, test } from 'vitest';
 import { residentBytesOf } from '../../scripts/bench/process-usage.ts';
-import { reportEveryMs } from '../../src/model/causes/call-reports.ts';
+import { reportEveryMs } from '../../src/shared/model/causes/call-reports.ts';
 import { startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { HeartbeatingService } from './heartbeats.ts';

@@ -14,7 +14,7 @@ type Change = readonly [quoted: string, replacement: string];
  * command adds another, and a new section of the snapshot stores them. The status has a new field that shows them.
  */
 const changes: Readonly<Record<string, readonly Change[]>> = {
-  'src/base/runtime/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
+  'src/shared/base/runtime/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
   'src/registry/levels.ts': [['\n];', "'notes'$&"]],
   'proto/internal/command.proto': [
     ['oneof body {', '$& AddNote add_note = 100;'],

@@ -38,7 +38,7 @@ async function expectNoDebugger({ child, printed }: ReturnType<typeof start>): P
 }
 
 test.runIf(process.platform === 'linux').each([
-  ['dist/probes/probe-main.js', '{"allowed":[],"only":[]}'],
+  ['dist/shared/probes/probe-main.js', '{"allowed":[],"only":[]}'],
   ['dist/cli/lock/watchdog-main.js', 'marker'],
 ])('the child process %s ignores SIGUSR1', async (path, parameter) => {
   const started = start(path, [parameter]);

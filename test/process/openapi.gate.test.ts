@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { hostedPath } from '../../src/model/nodes/hosted.ts';
+import { hostedPath } from '../../src/shared/model/nodes/hosted.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
 import { Documented } from '../api/rest/documented.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';

@@ -111,11 +111,11 @@ describe('the files that npm packs', () => {
 test('chora-manifest depends on exactly the packages that it loads from outside its bundles', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const exported = ['dist/client/grpc/index.js', 'dist/testing/index.js'];
-  const started = ['dist/cli/main.js', 'dist/base/runtime/member-process.js'];
+  const started = ['dist/cli/main.js', 'dist/shared/base/runtime/member-process.js'];
   const forked = readdirSync(join(projectDirectory, 'dist'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('-main.js'))
     .map((path) => `dist/${path}`);
-  expect(forked).toContain('dist/probes/probe-main.js');
+  expect(forked).toContain('dist/shared/probes/probe-main.js');
   const loaded = packagesLoadedBy([...exported, ...started, ...forked, 'examples/grpc-service.js']);
   expect(loaded.filter((name) => !name.startsWith('chora-manifest'))).toEqual(Object.keys(dependencies));
 });

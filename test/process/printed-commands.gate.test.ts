@@ -4,8 +4,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { shellWord } from '../../src/base/text/shell-word.ts';
-import type { ClusterStatus } from '../../src/model/service.ts';
+import { shellWord } from '../../src/shared/base/text/shell-word.ts';
+import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { fastProgram, freePorts } from '../harness/cluster.ts';
 import { v8Flags } from '../harness/v8-flags.ts';
 

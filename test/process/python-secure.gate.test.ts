@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { clusterServiceName } from '../../src/wire/protocol.ts';
+import { clusterServiceName } from '../../src/shared/grpc-messages/protocol.ts';
 import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from '../harness/cluster.ts';
 import { runPython } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';

@@ -3,10 +3,10 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
 import { backUpDirectory, saveBackup } from '../../src/member/backup/backup-files.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 import { restoringState } from '../../src/roster/projected-state.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { instancesIn } from '../harness/machine-driver.ts';
 import { captureIn } from './released-level-12.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { bundle } from '../../scripts/bundle.ts';
-import { version } from '../../src/base/runtime/version.ts';
+import { version } from '../../src/shared/base/runtime/version.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { currentArchive, releasedData } from '../harness/released-data.ts';
 

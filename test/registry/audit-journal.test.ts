@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { AuditReport } from '../../src/model/access/audit.ts';
 import { AuditJournal, auditLimits, combinedForMs } from '../../src/registry/journal/audit-journal.ts';
+import type { AuditReport } from '../../src/shared/model/access/audit.ts';
 
 function reportAt(atMs: number, more: Partial<AuditReport> = {}): AuditReport {
   const note = { operation: 'drain', identity: 'ops', address: '10.0.0.1', result: 'done' } as const;

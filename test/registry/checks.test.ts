@@ -1,10 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { parseService } from '../../src/consul/definitions.ts';
-import { toRegistration } from '../../src/consul/mapping.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { CheckReport } from '../../src/model/machine.ts';
-import { conditionOf } from '../../src/model/traffic.ts';
-import { parseRegistration, sealed } from '../../src/model/validation/validation.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { deadline } from '../../src/registry/leases.ts';
@@ -15,6 +9,12 @@ import {
   levelOf,
   withChecksOfLevel,
 } from '../../src/registry/levels.ts';
+import { parseService } from '../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../src/shared/consul/mapping.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import type { CheckReport } from '../../src/shared/model/machine.ts';
+import { conditionOf } from '../../src/shared/model/traffic.ts';
+import { parseRegistration, sealed } from '../../src/shared/model/validation/validation.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from '../harness/machine-driver.ts';
 
 const never = Number.POSITIVE_INFINITY;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { OpenTermCommand } from '../../src/model/machine.ts';
 import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
 import { causesLevel } from '../../src/registry/levels.ts';
+import type { OpenTermCommand } from '../../src/shared/model/machine.ts';
 import { bytesOf, captureOf, MachineDriver } from '../harness/machine-driver.ts';
 
 const voters = (...ids: string[]) => ids.map((id) => ({ id, role: 'voter', generation: 0 }));

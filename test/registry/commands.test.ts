@@ -1,8 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../src/codec/load-proto.ts';
 import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
-import { checkStatuses } from '../../src/model/checks/checks.ts';
-import type { Command } from '../../src/model/machine.ts';
 import {
   decodeClientCommand,
   decodeCommand,
@@ -11,6 +9,8 @@ import {
   stamping,
 } from '../../src/registry/commands.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
+import { checkStatuses } from '../../src/shared/model/checks/checks.ts';
+import type { Command } from '../../src/shared/model/machine.ts';
 import type { Complete } from '../fields/samples.ts';
 import { captureOf, hashOf, MachineDriver, registration, stateOf } from '../harness/machine-driver.ts';
 import { SeededRandom } from '../transport/random-messages.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
-import type { Command } from '../../src/model/machine.ts';
-import type { Environment } from '../../src/model/records.ts';
 import { furtherEnvironmentsLevel, levelOf } from '../../src/registry/levels.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
+import type { Command } from '../../src/shared/model/machine.ts';
+import type { Environment } from '../../src/shared/model/records.ts';
 import { findingServiceStates } from '../../src/views/verdict/service-states.ts';
 import { Incidents } from '../harness/incidents.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';

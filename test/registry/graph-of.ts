@@ -1,10 +1,10 @@
 import semver from 'semver';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { DependencyGraph, ServiceNode } from '../../src/model/dependencies.ts';
-import { GraphMaker } from '../../src/model/dependency-graph.ts';
-import type { Instance } from '../../src/model/machine.ts';
-import type { Registration, Status } from '../../src/model/records.ts';
-import type { CatalogConditions, ServiceSummary } from '../../src/model/service.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { DependencyGraph, ServiceNode } from '../../src/shared/model/dependencies.ts';
+import { GraphMaker } from '../../src/shared/model/dependency-graph.ts';
+import type { Instance } from '../../src/shared/model/machine.ts';
+import type { Registration, Status } from '../../src/shared/model/records.ts';
+import type { CatalogConditions, ServiceSummary } from '../../src/shared/model/service.ts';
 
 type Listed = Pick<Instance, 'registration' | 'status' | 'maintenance'>;
 

@@ -1,7 +1,7 @@
-import { inOneGo } from '../../src/base/slices.ts';
-import type { Instance } from '../../src/model/machine.ts';
-import type { InstanceFilter } from '../../src/model/service.ts';
 import type { ReadonlyCatalog } from '../../src/registry/catalog/catalog.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { Instance } from '../../src/shared/model/machine.ts';
+import type { InstanceFilter } from '../../src/shared/model/service.ts';
 import { registration } from '../harness/machine-driver.ts';
 
 export function listed(name: string, id: string, leaseId: number, more: Partial<Instance> = {}): Instance {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '../../src/model/keys/keys.ts';
-import type { KeyAmount } from '../../src/model/keys/transactions.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { maxDeletions } from '../../src/registry/keys/deletions.ts';
 import { CaptureDecoder } from '../../src/registry/snapshot.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '../../src/shared/model/keys/keys.ts';
+import type { KeyAmount } from '../../src/shared/model/keys/transactions.ts';
 import { bytesOf, captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 
 const stamp = { wallMs: 1_800_000_000_000, leaseMs: 0 };

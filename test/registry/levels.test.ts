@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { Command } from '../../src/model/machine.ts';
-import { fields, levelOfCheckField } from '../../src/model/stored/fields.ts';
-import { parseRegistration } from '../../src/model/validation/validation.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
 import { latestLevel, levelOf } from '../../src/registry/levels.ts';
+import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
+import type { Command } from '../../src/shared/model/machine.ts';
+import { fields, levelOfCheckField } from '../../src/shared/model/stored/fields.ts';
+import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
 import { optionalSamples, plainSample } from '../fields/samples.ts';
 
 /**

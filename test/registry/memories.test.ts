@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { memoryBudget } from '../../src/base/runtime/memory-budget.ts';
-import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
-import type { Tombstone } from '../../src/model/machine.ts';
-import { maxIdCharacters, maxNameCharacters } from '../../src/model/validation/registration-schemas.ts';
 import {
   defaultRegistryLimits,
   maxDepartureBytes,
   maxTombstoneBytes,
   Tombstones,
 } from '../../src/registry/memories.ts';
+import { memoryBudget } from '../../src/shared/base/runtime/memory-budget.ts';
+import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
+import type { Tombstone } from '../../src/shared/model/machine.ts';
+import { maxIdCharacters, maxNameCharacters } from '../../src/shared/model/validation/registration-schemas.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 
 const tombstone = (id: string, atLeaseMs: number): Tombstone => ({

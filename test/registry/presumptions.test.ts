@@ -2,18 +2,18 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { reasonOf } from '../../src/history/change-reasons.ts';
 import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
 import { toChangeEvent } from '../../src/history/watching.ts';
-import { completeChecks } from '../../src/model/checks/check-schemas.ts';
-import type { CheckStatus } from '../../src/model/checks/checks.ts';
-import type { Instance } from '../../src/model/machine.ts';
-import { agentService, nodeKey } from '../../src/model/nodes/nodes.ts';
-import type { Registration } from '../../src/model/records.ts';
-import type { ChangeSourceCommand } from '../../src/model/sources/source-commands.ts';
-import { defaultSourceTimes } from '../../src/model/sources/sources.ts';
-import { conditionOf, conditionOfRecord } from '../../src/model/traffic.ts';
 import { newRecord } from '../../src/registry/catalog/views.ts';
 import { deadline } from '../../src/registry/leases.ts';
 import { massSilenceLevel, presumptionLevel } from '../../src/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../src/registry/sources/source-table.ts';
+import { completeChecks } from '../../src/shared/model/checks/check-schemas.ts';
+import type { CheckStatus } from '../../src/shared/model/checks/checks.ts';
+import type { Instance } from '../../src/shared/model/machine.ts';
+import { agentService, nodeKey } from '../../src/shared/model/nodes/nodes.ts';
+import type { Registration } from '../../src/shared/model/records.ts';
+import type { ChangeSourceCommand } from '../../src/shared/model/sources/source-commands.ts';
+import { defaultSourceTimes } from '../../src/shared/model/sources/sources.ts';
+import { conditionOf, conditionOfRecord } from '../../src/shared/model/traffic.ts';
 import {
   bytesOf,
   captureOf,

@@ -1,5 +1,5 @@
 import { EventHistory } from '../../src/history/event-history.ts';
-import type { ApplyOutcome } from '../../src/model/machine.ts';
+import type { ApplyOutcome } from '../../src/shared/model/machine.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 

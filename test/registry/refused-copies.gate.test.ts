@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { CommandResult } from '../../src/model/machine.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import type { CommandResult } from '../../src/shared/model/machine.ts';
 import { throughSnapshot } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 

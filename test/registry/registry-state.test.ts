@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { Command, RegistryEvent } from '../../src/model/machine.ts';
 import { eventsOf } from '../../src/registry/catalog/status-runs.ts';
 import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { Command, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;

@@ -7,12 +7,12 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { InstanceFilter } from '../../src/model/service.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { columnsLevel, levelOf } from '../../src/registry/levels.ts';
 import type { encodeCapture, RegistryCapture } from '../../src/registry/snapshot.ts';
 import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { InstanceFilter } from '../../src/shared/model/service.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import {

@@ -1,6 +1,6 @@
-import type { Command } from '../../src/model/machine.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import type { ProjectedState } from '../../src/roster/projected-state.ts';
+import type { Command } from '../../src/shared/model/machine.ts';
 import { entry, registration } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { engineSilent } from '../../src/model/nodes/engine-check.ts';
 import { presumptionOf } from '../../src/registry/presumptions.ts';
+import { engineSilent } from '../../src/shared/model/nodes/engine-check.ts';
 import { DrainDriver } from './drains/drain-driver.ts';
 
 test('a cold start presumes a container with a silent engine to be up, but only when all members know that rule', () => {

@@ -3,7 +3,6 @@ import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
 import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
-import { slicesOfSlow } from '../base/pauses.ts';
 import {
   bytesOf,
   captureOf,
@@ -15,6 +14,7 @@ import {
   registration,
   stateOf,
 } from '../harness/machine-driver.ts';
+import { slicesOfSlow } from '../shared/base/pauses.ts';
 import { RandomLog } from './random-commands.ts';
 
 function someState(): ProjectedState {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { parseService } from '../../src/consul/definitions.ts';
-import { toRegistration } from '../../src/consul/mapping.ts';
-import type { Registration } from '../../src/model/records.ts';
 import { storedProductionLevel } from '../../src/registry/levels.ts';
 import { keptWithStored } from '../../src/registry/stored-production.ts';
+import { parseService } from '../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../src/shared/consul/mapping.ts';
+import type { Registration } from '../../src/shared/model/records.ts';
 import { Incidents } from '../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { TokenCommand } from '../../src/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { maxTokens, TokenTable } from '../../src/registry/token-table.ts';
 import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { TokenCommand } from '../../src/shared/model/machine.ts';
 
 const hashOf = (i: number) => String(i).padStart(64, '0');
 const create = (i: number) =>

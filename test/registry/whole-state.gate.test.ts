@@ -4,12 +4,12 @@
  */
 
 import { expect, test, vi } from 'vitest';
-import { inOneGo, slice } from '../../src/base/slices.ts';
 import { commandTypes } from '../../src/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { rostersLevel } from '../../src/registry/levels.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
 import { emptyState, type ProjectedState } from '../../src/roster/projected-state.ts';
+import { inOneGo, slice } from '../../src/shared/base/slices.ts';
 import { bytesOf, captureOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
 import { contentsOf } from './private-state.ts';
 import { RandomLog } from './random-commands.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
-import type { AlignRostersCommand } from '../../src/model/machine.ts';
 import { lostLine } from '../../src/roster/stored-rosters.ts';
+import type { AlignRostersCommand } from '../../src/shared/model/machine.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { captureOf, stateOf } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';

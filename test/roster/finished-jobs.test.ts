@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
 import type { ReadonlyRosters } from '../../src/roster/rosters.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { timeLimit } from '../background/time-limit.ts';
 import type { Act, Profile } from './days.ts';

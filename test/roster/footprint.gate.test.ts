@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { slice } from '../../src/base/slices.ts';
-import type { Metadata } from '../../src/model/records.ts';
 import { maxDepartedBytes } from '../../src/roster/footprint.ts';
 import { Roster } from '../../src/roster/roster.ts';
+import { slice } from '../../src/shared/base/slices.ts';
+import type { Metadata } from '../../src/shared/model/records.ts';
 import { heapUsed } from '../garbage.ts';
 import { entry, MachineDriver, registration, throughSnapshot } from '../harness/machine-driver.ts';
 

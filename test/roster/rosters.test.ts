@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { Metadata } from '../../src/model/records.ts';
-import { countText } from '../../src/model/verdict.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { Metadata } from '../../src/shared/model/records.ts';
+import { countText } from '../../src/shared/model/verdict.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { captureOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';

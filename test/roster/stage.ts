@@ -1,8 +1,8 @@
 /** Plays the acts of a generated day on the real state machine. */
 
-import { inOneGo } from '../../src/base/slices.ts';
-import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
-import type { Verdict } from '../../src/model/verdict.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
+import type { Verdict } from '../../src/shared/model/verdict.ts';
 import { findingVerdict } from '../../src/views/verdict/index.ts';
 import { Incidents } from '../harness/incidents.ts';
 import { registration } from '../harness/machine-driver.ts';

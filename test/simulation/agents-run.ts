@@ -4,8 +4,8 @@
  * services must lose their traffic. The members' results of checks must also become equal to the agent's.
  */
 
-import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
-import { isTakenAsUp } from '../../src/model/traffic.ts';
+import { nodeCriticalSeconds } from '../../src/shared/model/nodes/node-times.ts';
+import { isTakenAsUp } from '../../src/shared/model/traffic.ts';
 import { AgentMachine } from './agents/agent-machine.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -2,7 +2,7 @@ import type { Facilities } from '../../src/client/calls/facilities.ts';
 import type { ServiceView } from '../../src/client/discovery/service-view.ts';
 import { ManifestClient } from '../../src/client/manifest-client.ts';
 import type { KeptRegistration } from '../../src/client/registration/kept-registration.ts';
-import type { InstanceRecord, WatchEvent } from '../../src/model/records.ts';
+import type { InstanceRecord, WatchEvent } from '../../src/shared/model/records.ts';
 import { SimulatedCluster } from './cluster.ts';
 import { SimulatedRandom } from './random.ts';
 import { faultKinds, type Scenario, scenarioOf } from './scenario.ts';

@@ -1,5 +1,5 @@
-import { type ErrorCode, RegistryError } from '../../src/model/errors.ts';
-import type { HeartbeatsResult, InstanceRecord } from '../../src/model/records.ts';
+import { type ErrorCode, RegistryError } from '../../src/shared/model/errors.ts';
+import type { HeartbeatsResult, InstanceRecord } from '../../src/shared/model/records.ts';
 import type { SeenRecord } from '../linearizability/models/registry-operations.ts';
 import type { CallAnswer, CallOutcome, ClientNetwork } from './calls.ts';
 import type { Machine } from './cluster.ts';

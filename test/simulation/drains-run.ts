@@ -4,13 +4,13 @@
  * while there is room, and the drain of a node covers all its instances or none. No write that was refused has an effect.
  */
 
-import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
 import type { Member } from '../../src/member/member.ts';
-import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
-import type { ServedOptions } from '../../src/model/service.ts';
 import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
+import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { ServedOptions } from '../../src/shared/model/service.ts';
 import { type Host, Hosts } from './hosts.ts';
 import { DrainClients } from './locks/drain-clients.ts';
 import { memberCalls } from './locks/member-calls.ts';

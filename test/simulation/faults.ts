@@ -1,7 +1,7 @@
-import type { Command, Stamp } from '../../src/model/machine.ts';
 import { encodeMembership, initialMembership } from '../../src/raft/membership.ts';
 import type { Entry } from '../../src/raft/types.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
+import type { Command, Stamp } from '../../src/shared/model/machine.ts';
 import type { ForwardedCommand, PeerMessage } from '../../src/transport/transport.ts';
 import type { Machine, SimulatedCluster } from './cluster.ts';
 import type { SimulatedRandom } from './random.ts';

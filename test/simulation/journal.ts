@@ -1,8 +1,8 @@
-import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry } from '../../src/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';
 
 /** A service's instances from `revision` on. */

@@ -10,9 +10,9 @@
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { isOmitted } from '../../src/history/omitted-events.ts';
 import type { Member } from '../../src/member/member.ts';
-import type { RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry } from '../../src/raft/types.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
+import type { RegistryEvent } from '../../src/shared/model/machine.ts';
 import { HistoryDisk } from './history-disk.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -1,6 +1,6 @@
-import type { MemberRole } from '../../src/model/member-role.ts';
 import { isJoint, isMember, learnerRoleOf } from '../../src/raft/membership.ts';
 import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
+import type { MemberRole } from '../../src/shared/model/member-role.ts';
 import type { SimulatedWorld } from './world.ts';
 
 /** What an operator gives to a new member. */

@@ -1,5 +1,5 @@
-import { FairQueue } from '../../src/base/runtime/fair-queue.ts';
-import { has } from '../../src/model/advice/findings.ts';
+import { FairQueue } from '../../src/shared/base/runtime/fair-queue.ts';
+import { has } from '../../src/shared/model/advice/findings.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/base/clock.ts';
+import type { Clock } from '../../src/shared/base/clock.ts';
 import type { SimulatedWorld } from './world.ts';
 
 /** A machine's clocks. They outlive the process. */

@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/clock.ts';
+import type { Random } from '../../src/shared/base/clock.ts';
 
 /**
  * The only source of chance in a simulation: sfc32, a small generator with 128 bits of state. Streams forked under

@@ -1,7 +1,7 @@
 import { maxTickCreditMs, vouchMs } from '../../src/member/context/settings.ts';
-import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry, RaftStatus } from '../../src/raft/types.ts';
 import { requestIdOf } from '../../src/registry/commands.ts';
+import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';
 import { ServingTime } from './serving-time.ts';
 import { checkTraffic } from './traffic-checks.ts';

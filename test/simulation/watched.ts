@@ -1,5 +1,5 @@
-import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
-import type { ChangeEvent, InstanceRecord, Registration, WatchEvent } from '../../src/model/records.ts';
+import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { ChangeEvent, InstanceRecord, Registration, WatchEvent } from '../../src/shared/model/records.ts';
 import type { Journal } from './journal.ts';
 import type { SimulatedWorld } from './world.ts';
 

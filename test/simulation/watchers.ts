@@ -1,5 +1,5 @@
-import type { WatchEvent } from '../../src/model/records.ts';
-import type { Consistency } from '../../src/model/service.ts';
+import type { WatchEvent } from '../../src/shared/model/records.ts';
+import type { Consistency } from '../../src/shared/model/service.ts';
 import type { ClientNetwork } from './calls.ts';
 import type { SimulatedCluster } from './cluster.ts';
 import type { SimulatedRandom } from './random.ts';

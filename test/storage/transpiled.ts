@@ -12,7 +12,7 @@ export async function transpiledWriter(directory: string): Promise<string> {
       .map((name) => join(folder, name)),
   );
   const writer = 'test/storage/crash-writer.ts';
-  for (const source of [...modules, 'src/base/own-memory.ts', 'test/storage/samples.ts', writer]) {
+  for (const source of [...modules, 'src/shared/base/own-memory.ts', 'test/storage/samples.ts', writer]) {
     const { code } = await transformWithOxc(readFileSync(join(project, source), 'utf8'), source, {
       target: 'es2023',
       typescript: { rewriteImportExtensions: 'rewrite' },

@@ -43,7 +43,7 @@ describe('the folders of src', () => {
   });
 
   test('the state machine and its views import no package that does I/O', () => {
-    const pure = /^(model|consul|search|formats|roster|registry|history(?!\/archive)|views)\//;
+    const pure = /^(shared\/(model|consul|search)|formats|roster|registry|history(?!\/archive)|views)\//;
     const harmless = ['node:crypto', 'node:v8', 'minisearch', 'porter2', 'semver', 'zod'];
     const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
     expect(others.map(shown)).toEqual([]);
@@ -57,7 +57,7 @@ describe('the folders of src', () => {
   test('the web UI and the REST client load nothing of Node.js', () => {
     const ui = modules.filter((file) => file.startsWith('ui/'));
     const { loaded } = follow(['client/index.ts', ...ui], imports);
-    expect(loaded).toContain('model/errors.ts');
+    expect(loaded).toContain('shared/model/errors.ts');
     expect(loaded.filter((name) => isBuiltin(name) || name.startsWith('@grpc/'))).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { nodeKey } from '../../src/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../src/model/records.ts';
+import { nodeKey } from '../../src/shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import type { ActionKind } from '../../src/ui/pages/service/actions/actions.ts';
 import { effectsOf } from '../../src/ui/pages/service/actions/effects.ts';
 

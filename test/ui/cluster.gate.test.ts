@@ -1,7 +1,7 @@
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
-import type { FigureHistory } from '../../src/model/figures.ts';
-import type { ClusterStatus } from '../../src/model/service.ts';
+import type { FigureHistory } from '../../src/shared/model/figures.ts';
+import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
 import { startCluster } from '../harness/cluster.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { MemberStatus } from '../../src/model/service.ts';
+import type { MemberStatus } from '../../src/shared/model/service.ts';
 import { isElecting } from '../../src/ui/parts/cluster/election.ts';
 
 /** The first one responds. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { ServiceFact } from '../../src/model/causes/service-facts.ts';
-import type { Problem } from '../../src/model/overview.ts';
-import type { Verdict } from '../../src/model/verdict.ts';
+import type { ServiceFact } from '../../src/shared/model/causes/service-facts.ts';
+import type { Problem } from '../../src/shared/model/overview.ts';
+import type { Verdict } from '../../src/shared/model/verdict.ts';
 import { rowFactsOf } from '../../src/ui/pages/overview/row-facts.ts';
 import { linesOf } from '../../src/ui/pages/service/why-lines.ts';
 

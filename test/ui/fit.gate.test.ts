@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { SearchHit } from '../../src/model/overview.ts';
+import type { SearchHit } from '../../src/shared/model/overview.ts';
 import { alternativeTo, certainHit, fitOf } from '../../src/ui/parts/frame/fit.ts';
 
 const url = 'http://10.0.0.2:8080/orders/7?full=1';

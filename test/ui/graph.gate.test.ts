@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { RelatedService } from '../../src/model/dependencies.ts';
+import type { RelatedService } from '../../src/shared/model/dependencies.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';

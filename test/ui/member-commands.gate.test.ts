@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { roleOf } from '../../src/model/member-role.ts';
-import type { MemberStatus } from '../../src/model/service.ts';
+import { roleOf } from '../../src/shared/model/member-role.ts';
+import type { MemberStatus } from '../../src/shared/model/service.ts';
 import { memberCommands } from '../../src/ui/pages/cluster/member-commands.ts';
 
 it('shows that a member is drained, and offers to end this', () => {

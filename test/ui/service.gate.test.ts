@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it } from 'vitest';
-import { related } from '../../src/model/dependencies.ts';
+import { related } from '../../src/shared/model/dependencies.ts';
 import { withHttpLibraries } from '../harness/http-libraries.ts';
 import { outputOf, projectDirectory, runPython } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Problem } from '../../src/model/overview.ts';
-import type { Verdict, VerdictState } from '../../src/model/verdict.ts';
+import type { Problem } from '../../src/shared/model/overview.ts';
+import type { Verdict, VerdictState } from '../../src/shared/model/verdict.ts';
 import { shownVerdict, verdictOfService, verdictWith, worstOutages } from '../../src/ui/parts/shown-verdict.ts';
 
 const downInProduction: Verdict = {

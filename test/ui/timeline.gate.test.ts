@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { HistoryPage } from '../../src/model/history.ts';
+import type { HistoryPage } from '../../src/shared/model/history.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';

@@ -1,6 +1,6 @@
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
-import type { ClusterStatus } from '../../src/model/service.ts';
+import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 

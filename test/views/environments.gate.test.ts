@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
 
 let machine: RecordedMachine;

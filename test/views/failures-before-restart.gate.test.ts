@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { Incidents } from '../harness/incidents.ts';
 

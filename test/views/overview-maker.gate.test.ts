@@ -1,10 +1,10 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
-import { unservedText } from '../../src/model/advice/unserved.ts';
-import type { Overview } from '../../src/model/overview.ts';
-import type { Registration } from '../../src/model/records.ts';
 import { checksLevel, locksLevel } from '../../src/registry/levels.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import { unservedText } from '../../src/shared/model/advice/unserved.ts';
+import type { Overview } from '../../src/shared/model/overview.ts';
+import type { Registration } from '../../src/shared/model/records.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { Verdicts } from '../../src/views/verdict/index.ts';
 import { registration } from '../harness/machine-driver.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
-import type { SearchHit } from '../../src/model/overview.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { SearchHit } from '../../src/shared/model/overview.ts';
 import { searching } from '../../src/views/search.ts';
-import { slicesOfSlow } from '../base/pauses.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
+import { slicesOfSlow } from '../shared/base/pauses.ts';
 
 let machine: MachineDriver;
 beforeEach(() => {

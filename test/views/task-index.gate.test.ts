@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../src/base/slices.ts';
+import { inOneGo } from '../../src/shared/base/slices.ts';
 import { TaskIndex } from '../../src/views/task-index.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
 import labelled from './tasks.json' with { type: 'json' };

@@ -12,10 +12,10 @@ import type { MemberLink } from '../../../src/agent/member-link.ts';
 import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
 import { HostProblems } from '../../../src/agent/services/problems.ts';
 import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/registrar.ts';
-import { version } from '../../../src/base/runtime/version.ts';
 import { systemFacilities as facilities } from '../../../src/client/calls/facilities.ts';
-import type { HostedInstance } from '../../../src/model/nodes/hosted.ts';
-import type { HostNode } from '../../../src/model/nodes/nodes.ts';
+import { version } from '../../../src/shared/base/runtime/version.ts';
+import type { HostedInstance } from '../../../src/shared/model/nodes/hosted.ts';
+import type { HostNode } from '../../../src/shared/model/nodes/nodes.ts';
 import { addressOfMachine } from '../load/connections.ts';
 import { host } from './servers.ts';
 

@@ -1,7 +1,7 @@
 /** Measures what the members need for a fleet of host agents. */
 
 import { setTimeout } from 'node:timers/promises';
-import { hostedPath } from '../../../src/model/nodes/hosted.ts';
+import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import type { Cluster } from '../../../test/harness/cluster.ts';
 import { waitFor } from '../../../test/harness/wait-for.ts';
 import { latencyOf } from '../percentiles.ts';

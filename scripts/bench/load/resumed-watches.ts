@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, credentials } from '@grpc/grpc-js';
-import { messageOf } from '../../../src/wire/protocol.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { serviceName } from '../records.ts';
 import type { System } from '../systems/system.ts';
 import { watchCalls, watchRequest } from '../workloads.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '../../../src/wire/protocol.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { addressOfMachine } from '../load/connections.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';
 import { framed } from '../load/grpc-frame.ts';

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { Client, MethodDefinition, ServiceDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { findMethod } from '../../../src/wire/protocol.ts';
+import { findMethod } from '../../../src/shared/grpc-messages/protocol.ts';
 import { callEtcd, callMethod } from './etcd-calls.ts';
 import type { SystemName } from './system.ts';
 

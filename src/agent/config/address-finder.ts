@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { isLoopback } from '../../base/loopback.ts';
-import { bestSource, sourcesTowards } from '../../base/own-address.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
 import { guessedAddress } from './addresses.ts';
 import { type AddressRule, hasAddress, type Machine, thisMachine } from './machine.ts';
 

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { inNetworks } from '../../base/networks.ts';
+import { inNetworks } from '../../shared/base/networks.ts';
 import type { Machine } from './machine.ts';
 
 export const isPrivate = inNetworks([

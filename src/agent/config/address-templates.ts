@@ -1,7 +1,7 @@
 /** Evaluates the pipelines of go-sockaddr, the library behind Consul's address templates. */
 
 import { isIP } from 'node:net';
-import { inNetworks, isNetwork } from '../../base/networks.ts';
+import { inNetworks, isNetwork } from '../../shared/base/networks.ts';
 import { isLinkLocal, isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import type { Machine, MachineAddress } from './machine.ts';
 

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { isLocalBridge, stableAddress } from '../../base/own-address.ts';
+import { isLocalBridge, stableAddress } from '../../shared/base/own-address.ts';
 import { isEveryInterface } from '../listening.ts';
 import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import { evaluateTemplates, TemplateError } from './address-templates.ts';

@@ -1,10 +1,16 @@
-import { lowerBound } from '../../base/sorted-keys.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { parseJsonText } from '../../base/text/json-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { placeIn } from '../../base/text/saved-text.ts';
-import { isObject, type Mistake, plain, refuseWrongBlocks, type Written } from '../../consul/file-definitions.ts';
-import { type HclDocument, hclLimits, parseHcl } from '../../consul/hcl/parser.ts';
+import { lowerBound } from '../../shared/base/sorted-keys.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { parseJsonText } from '../../shared/base/text/json-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { placeIn } from '../../shared/base/text/saved-text.ts';
+import {
+  isObject,
+  type Mistake,
+  plain,
+  refuseWrongBlocks,
+  type Written,
+} from '../../shared/consul/file-definitions.ts';
+import { type HclDocument, hclLimits, parseHcl } from '../../shared/consul/hcl/parser.ts';
 import { ConfigError, type ConfigLocation, type Remark } from './agent-config.ts';
 
 /** One parsed file, which knows the line of each of its objects and keys. */

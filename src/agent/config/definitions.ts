@@ -1,5 +1,5 @@
-import { parseCheckDefinition, parseService } from '../../consul/definitions.ts';
-import { Fields, invalid } from '../../consul/fields.ts';
+import { parseCheckDefinition, parseService } from '../../shared/consul/definitions.ts';
+import { Fields, invalid } from '../../shared/consul/fields.ts';
 import {
   checkBodyOf,
   checksOfService,
@@ -14,11 +14,11 @@ import {
   type Written,
   withCheck,
   without,
-} from '../../consul/file-definitions.ts';
-import { standaloneCheckFields } from '../../consul/known-fields.ts';
-import { metaProblems } from '../../consul/mapping.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { maxHostedChecks } from '../../model/nodes/hosted.ts';
+} from '../../shared/consul/file-definitions.ts';
+import { standaloneCheckFields } from '../../shared/consul/known-fields.ts';
+import { metaProblems } from '../../shared/consul/mapping.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { maxHostedChecks } from '../../shared/model/nodes/hosted.ts';
 import type { ConfigLocation, ConfiguredCheck, ConfiguredService, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt, placeText } from './config-file.ts';
 import { isOff } from './settings.ts';

@@ -1,4 +1,4 @@
-import { secondsOf } from '../../consul/go-duration.ts';
+import { secondsOf } from '../../shared/consul/go-duration.ts';
 import type { ConfigLocation, DnsConfig, Remark } from './agent-config.ts';
 import { errorAt } from './config-file.ts';
 import type { Settings } from './settings.ts';

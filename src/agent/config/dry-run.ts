@@ -1,8 +1,8 @@
 import { basename } from 'node:path';
-import { isLoopback } from '../../base/loopback.ts';
-import { printable } from '../../base/text/printable.ts';
-import { isObject, listIn, textIn } from '../../consul/file-definitions.ts';
-import { endpointText } from '../../model/endpoints.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { isObject, listIn, textIn } from '../../shared/consul/file-definitions.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
 import type { AgentConfig, Remark } from './agent-config.ts';
 import { placeText } from './config-file.ts';
 import { kindOfCheck } from './definitions.ts';

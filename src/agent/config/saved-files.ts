@@ -1,9 +1,9 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { decodeSavedText } from '../../base/text/saved-text.ts';
-import { hclLimits } from '../../consul/hcl/parser.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { decodeSavedText } from '../../shared/base/text/saved-text.ts';
+import { hclLimits } from '../../shared/consul/hcl/parser.ts';
 import { ConfigError, type Remark } from './agent-config.ts';
 import { inFile, tooLarge } from './config-file.ts';
 

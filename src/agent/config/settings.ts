@@ -1,5 +1,5 @@
-import { nearestName } from '../../base/text/nearest-name.ts';
-import { isObject, type Written } from '../../consul/file-definitions.ts';
+import { nearestName } from '../../shared/base/text/nearest-name.ts';
+import { isObject, type Written } from '../../shared/consul/file-definitions.ts';
 import type { ConfigError, ConfigLocation, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt } from './config-file.ts';
 import {

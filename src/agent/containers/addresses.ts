@@ -1,8 +1,8 @@
 /** Finds the address and the port at which callers reach a port of a container. */
 
 import { isIP } from 'node:net';
-import { isLoopback } from '../../base/loopback.ts';
-import type { Endpoint } from '../../model/endpoints.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import type { Endpoint } from '../../shared/model/endpoints.ts';
 import type { ContainerNetwork, Engine, InspectedContainer } from './engine.ts';
 import { labelOf } from './labels.ts';
 import { type Label, wrongLabel } from './wishes.ts';

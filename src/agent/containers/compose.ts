@@ -1,6 +1,6 @@
 /** Translates Compose's `depends_on` into the names under which those services are registered. */
 
-import { RecentMap } from '../../base/recent-map.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { ComposeService } from '../services/inventory.ts';
 import { composeProjectLabel, type Networked } from './addresses.ts';
 import type { InspectedContainer } from './engine.ts';

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RecentMap } from '../../base/recent-map.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import { endpointText } from '../../model/endpoints.ts';
-import { containerStarting, engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
-import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
+import { containerStarting, engineCheckIdOf, engineSilent } from '../../shared/model/nodes/engine-check.ts';
+import { maxCauseCharacters, type RefusedService } from '../../shared/model/nodes/refused-services.ts';
 import type { CheckOutcome, Probe } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
 import type { Host } from '../services/host.ts';

@@ -1,7 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../model/consul/meta.ts';
-import { endpointText } from '../../model/endpoints.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../shared/model/consul/meta.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
 import { readService } from '../services/definitions.ts';
 import { inspectWithNetwork } from './addresses.ts';
 import { ComposeNames } from './compose.ts';

@@ -1,7 +1,7 @@
 /** The follower keeps the services of a host equal to its containers. It subscribes to the events first, and then lists. */
 
-import { errorText } from '../../base/text/error-text.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import type { Probe } from '../services/check-runner.ts';
 import type { HostParts } from '../services/host.ts';
 import { untilAborted } from '../services/member-calls.ts';

@@ -1,11 +1,11 @@
 /** Reads the labels that begin with `manifest.`. */
 
 import semver from 'semver';
-import { errorText } from '../../base/text/error-text.ts';
-import { parseMeta } from '../../consul/definitions.ts';
-import { metaProblems } from '../../consul/mapping.ts';
-import { environmentIn, environmentKey } from '../../model/consul/meta.ts';
-import { environmentProblem, isFurther, longName } from '../../model/environment-names.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { parseMeta } from '../../shared/consul/definitions.ts';
+import { metaProblems } from '../../shared/consul/mapping.ts';
+import { environmentIn, environmentKey } from '../../shared/model/consul/meta.ts';
+import { environmentProblem, isFurther, longName } from '../../shared/model/environment-names.ts';
 import type { InspectedContainer } from './engine.ts';
 import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 

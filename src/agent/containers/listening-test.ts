@@ -1,7 +1,7 @@
 /** Finds out whether the program in a container listens behind its published port. */
 
-import { isLoopback } from '../../base/loopback.ts';
-import { type PortTest, testPort } from '../../probes/open-port.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { type PortTest, testPort } from '../../shared/probes/open-port.ts';
 import { hasAddress } from '../config/machine.ts';
 import type { PublishedPort } from './addresses.ts';
 

@@ -1,6 +1,6 @@
 /** What the labels of a container ask for, in one form for Manifest's labels and for those of registrator. */
 
-import { secondsOf } from '../../consul/go-duration.ts';
+import { secondsOf } from '../../shared/consul/go-duration.ts';
 
 export interface Label {
   readonly key: string;

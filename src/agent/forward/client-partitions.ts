@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { type ClientPartition, countsAsCut } from '../../model/client-partition.ts';
+import { type ClientPartition, countsAsCut } from '../../shared/model/client-partition.ts';
 
 /**
  * Finds the times in which the agent's heartbeats and registrations did not reach the registry. Lookups cannot show that,

@@ -1,7 +1,7 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
-import { maxQueryBytes } from '../../listeners/dns-packets.ts';
+import { maxQueryBytes } from '../../shared/listeners/dns-packets.ts';
 import { framed, messagesIn } from './dns-messages.ts';
 import type { DnsResolver } from './dns-resolver.ts';
 import type { AgentLimits } from './limits.ts';

@@ -4,7 +4,7 @@
  */
 
 import dnsPacket from 'dns-packet';
-import type { Query } from '../../listeners/dns-packets.ts';
+import type { Query } from '../../shared/listeners/dns-packets.ts';
 
 export const headerBytes = 12;
 

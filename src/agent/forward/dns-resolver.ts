@@ -1,10 +1,10 @@
-import { LogLimit } from '../../base/runtime/log-limit.ts';
-import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { dnsQueryPath, onlyPassingHeader } from '../../listeners/agent-protocol.ts';
-import { parseName, reversedAddress } from '../../listeners/dns-names.ts';
-import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../listeners/dns-packets.ts';
-import type { Endpoint } from '../../model/endpoints.ts';
+import { LogLimit } from '../../shared/base/runtime/log-limit.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { dnsQueryPath, onlyPassingHeader } from '../../shared/listeners/agent-protocol.ts';
+import { parseName, reversedAddress } from '../../shared/listeners/dns-names.ts';
+import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../shared/listeners/dns-packets.ts';
+import type { Endpoint } from '../../shared/model/endpoints.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig, DnsConfig } from '../config/agent-config.ts';
 import { parseObject } from '../json.ts';

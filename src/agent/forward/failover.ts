@@ -1,9 +1,9 @@
-import { backoffMs, jittered } from '../../base/backoff.ts';
-import { memoize } from '../../base/memoize.ts';
-import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { outageHeader } from '../../listeners/agent-protocol.ts';
+import { backoffMs, jittered } from '../../shared/base/backoff.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { outageHeader } from '../../shared/listeners/agent-protocol.ts';
 import { parseObject } from '../json.ts';
 import { NoMemberError } from '../member-link.ts';
 import { ClientPartitions } from './client-partitions.ts';

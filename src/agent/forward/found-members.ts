@@ -1,8 +1,8 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { errorText } from '../../base/text/error-text.ts';
 import type { FoundMembers } from '../../client/calls/members.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import type { AgentLog } from '../agent-log.ts';
 
 const content = z.object({

@@ -4,12 +4,12 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, ty
 import { Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type Duplex, duplexPair, pipeline } from 'node:stream';
-import { isLoopback } from '../../base/loopback.ts';
-import { plainAddress } from '../../base/networks.ts';
-import { remoteCallerMark } from '../../listeners/agent-protocol.ts';
-import { HostCheck } from '../../listeners/host-check.ts';
-import { closeConnectionAfter, trustIntermediates } from '../../listeners/node-internals.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { plainAddress } from '../../shared/base/networks.ts';
+import { remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
+import { HostCheck } from '../../shared/listeners/host-check.ts';
+import { closeConnectionAfter, trustIntermediates } from '../../shared/listeners/node-internals.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';
 import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';

@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { lockReadsFailSeconds } from '../../model/nodes/node-times.ts';
+import { lockReadsFailSeconds } from '../../shared/model/nodes/node-times.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 
 /** A member can claim for this long that it has a leader, after it has lost it. */

@@ -1,9 +1,9 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { errorText } from '../../base/text/error-text.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { MemberConnection } from './member-connection.ts';
 

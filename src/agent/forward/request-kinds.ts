@@ -1,4 +1,4 @@
-import { secondsOf, waitMsOf } from '../../consul/go-duration.ts';
+import { secondsOf, waitMsOf } from '../../shared/consul/go-duration.ts';
 import type { LaneName } from './limits.ts';
 
 /** What the method and the URL of a request say about how it must be forwarded. */

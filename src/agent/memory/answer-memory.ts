@@ -1,6 +1,6 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
-import type { ClientPartition } from '../../model/client-partition.ts';
+import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
+import type { ClientPartition } from '../../shared/model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
 import { largeBytes } from '../forward/limits.ts';

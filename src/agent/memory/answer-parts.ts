@@ -1,11 +1,11 @@
 /** Splits an answer into the parts that stand for instances, so that parts of two answers can be joined. */
 
 import dnsPacket from 'dns-packet';
-import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
-import { nativeNamesOf } from '../../model/consul/native-names.ts';
-import { endpointOf, endpointsOf } from '../../model/endpoints.ts';
-import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { WatchedRecord } from '../../model/records.ts';
+import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
+import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
+import { endpointOf, endpointsOf } from '../../shared/model/endpoints.ts';
+import { agentCheckId, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { WatchedRecord } from '../../shared/model/records.ts';
 import { headerBytes } from '../forward/dns-messages.ts';
 import { readJson } from '../json.ts';
 import { withoutLeadership } from './no-leader.ts';

@@ -9,12 +9,12 @@ import {
   type ClientPartition,
   isLastResortAfter,
   isSilentAfter,
-} from '../../model/client-partition.ts';
-import { nativeNamesOf } from '../../model/consul/native-names.ts';
-import type { HistoryPage, PastChange } from '../../model/history.ts';
-import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
-import type { WatchedRecord } from '../../model/records.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+} from '../../shared/model/client-partition.ts';
+import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
+import type { HistoryPage, PastChange } from '../../shared/model/history.ts';
+import { nodeCriticalSeconds } from '../../shared/model/nodes/node-times.ts';
+import type { WatchedRecord } from '../../shared/model/records.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
 import type { Reply } from '../forward/member-connection.ts';
 import { parseObject } from '../json.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';

@@ -6,10 +6,10 @@
 import querystring from 'node:querystring';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
-import { parseName } from '../../listeners/dns-names.ts';
-import { readQuery } from '../../listeners/dns-packets.ts';
-import { nativeNamesOf } from '../../model/consul/native-names.ts';
+import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
+import { parseName } from '../../shared/listeners/dns-names.ts';
+import { readQuery } from '../../shared/listeners/dns-packets.ts';
+import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';
 

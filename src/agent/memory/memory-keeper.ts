@@ -1,6 +1,6 @@
-import { errorText } from '../../base/text/error-text.ts';
 import { sleep } from '../../client/calls/facilities.ts';
-import type { ClientPartition } from '../../model/client-partition.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import type { ClientPartition } from '../../shared/model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { ForwarderOptions } from '../forward/forwarder.ts';
 import { bearer } from '../forward/member-connection.ts';

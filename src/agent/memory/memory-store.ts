@@ -1,5 +1,5 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import type { ClientPartition } from '../../model/client-partition.ts';
+import type { ClientPartition } from '../../shared/model/client-partition.ts';
 import { parseObject } from '../json.ts';
 import { readAnswers, type SavedAnswer, writeAnswers } from './answer-file.ts';
 

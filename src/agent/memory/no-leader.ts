@@ -1,6 +1,6 @@
 /** Another instance may have been elected since a member gave an answer. So nothing that the agent remembers names a leader. */
 
-import { leaderLabel } from '../../model/selector/selector.ts';
+import { leaderLabel } from '../../shared/model/selector/selector.ts';
 import { readJson } from '../json.ts';
 import { type Answer, provisional } from './questions.ts';
 

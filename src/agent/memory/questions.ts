@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { dnsQueryPath } from '../../listeners/agent-protocol.ts';
+import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
 import { hasAnswers } from '../forward/dns-messages.ts';
 import { parseObject } from '../json.ts';
 

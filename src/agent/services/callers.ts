@@ -3,16 +3,16 @@
  * relies on the last response for that token. A token about which it knows nothing may use only what it registered itself.
  */
 
-import { RecentMap } from '../../base/recent-map.ts';
-import { detached } from '../../base/text/own-copy.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { coversEnvironment } from '../../model/access/environments.ts';
-import { hiddenInstance, readGrantOf, seesShared } from '../../model/access/read-limits.ts';
-import { environmentsOf, mayChange } from '../../model/access/write-rights.ts';
-import { environmentIn } from '../../model/consul/meta.ts';
-import { nativeNamesOf } from '../../model/consul/native-names.ts';
-import { agentService } from '../../model/nodes/nodes.ts';
-import type { IdentityRecord } from '../../model/tokens.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { detached } from '../../shared/base/text/own-copy.ts';
+import { coversEnvironment } from '../../shared/model/access/environments.ts';
+import { hiddenInstance, readGrantOf, seesShared } from '../../shared/model/access/read-limits.ts';
+import { environmentsOf, mayChange } from '../../shared/model/access/write-rights.ts';
+import { environmentIn } from '../../shared/model/consul/meta.ts';
+import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
+import { agentService } from '../../shared/model/nodes/nodes.ts';
+import type { IdentityRecord } from '../../shared/model/tokens.ts';
 import type { OwnedService } from './definitions.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 

@@ -1,14 +1,14 @@
 /** Keeps the services of separate environments and previews from taking the place or the calls of other services. */
 
-import { environmentIn, standardEnvironmentIn } from '../../model/consul/meta.ts';
+import { environmentIn, standardEnvironmentIn } from '../../shared/model/consul/meta.ts';
 import {
   displacesPreview,
   environmentRefusalError,
   furtherEnvironmentsLevel,
   refusalOfMove,
-} from '../../model/environment-refusals.ts';
-import type { HostedInstance } from '../../model/nodes/hosted.ts';
-import type { ClusterStatus } from '../../model/service.ts';
+} from '../../shared/model/environment-refusals.ts';
+import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 import type { MemberRequest } from '../member-link.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';

@@ -1,7 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
-import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { nodeHeartbeatSeconds } from '../../shared/model/nodes/node-times.ts';
+import type { HeartbeatsResult, HeartbeatTarget } from '../../shared/model/records.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { HostProblems } from './problems.ts';
 

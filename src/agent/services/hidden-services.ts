@@ -1,6 +1,6 @@
 /** This file keeps the agent's refusals from naming a service that the caller may not read. */
 
-import { invalid } from '../../consul/fields.ts';
+import { invalid } from '../../shared/consul/fields.ts';
 import type { Host } from './host.ts';
 import { TakenCheckId } from './inventory.ts';
 import { NodeWideRefusal, RefusalError } from './member-calls.ts';

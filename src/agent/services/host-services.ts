@@ -1,8 +1,8 @@
-import { errorText } from '../../base/text/error-text.ts';
-import { textHeaders } from '../../consul/agent-api.ts';
-import { invalid } from '../../consul/fields.ts';
-import { refuseOtherNamespace } from '../../consul/namespaces.ts';
-import { leftOnPurpose } from '../../model/nodes/departure.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { textHeaders } from '../../shared/consul/agent-api.ts';
+import { invalid } from '../../shared/consul/fields.ts';
+import { refuseOtherNamespace } from '../../shared/consul/namespaces.ts';
+import { leftOnPurpose } from '../../shared/model/nodes/departure.ts';
 import { type ContainerOptions, EngineFollower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';

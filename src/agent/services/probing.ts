@@ -1,7 +1,7 @@
-import { runInProcessGroup } from '../../base/runtime/process-group.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { Prober } from '../../probes/prober.ts';
+import { runInProcessGroup } from '../../shared/base/runtime/process-group.ts';
+import { Prober } from '../../shared/probes/prober.ts';
 import type { CheckOutcome, Probe } from './check-runner.ts';
 import type { OwnedCheck } from './definitions.ts';
 import { rulesOf } from './origins.ts';

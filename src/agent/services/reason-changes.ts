@@ -1,4 +1,4 @@
-import { withoutResponse } from '../../probes/http-probe.ts';
+import { withoutResponse } from '../../shared/probes/http-probe.ts';
 import type { OwnedCheck } from './definitions.ts';
 
 /** After this many changes, a reason is sent early only when it has stayed the same for `steadyMs`. */

@@ -1,9 +1,9 @@
 /** The requests with which an agent finds its stray instances, and removes instances from the members. */
 
-import { toHostedRegistration } from '../../consul/hosted-registration.ts';
-import { type HostedCheck, type HostedInstance, hostedParameter, hostedPath } from '../../model/nodes/hosted.ts';
-import { type HostNode, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { toHostedRegistration } from '../../shared/consul/hosted-registration.ts';
+import { type HostedCheck, type HostedInstance, hostedParameter, hostedPath } from '../../shared/model/nodes/hosted.ts';
+import { type HostNode, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { MemberRequest } from '../member-link.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Slot } from './slot.ts';

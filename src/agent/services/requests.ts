@@ -1,9 +1,9 @@
 /** This file has the requests that the agent serves itself, and writes their responses in Consul's format. */
 
-import { errorText } from '../../base/text/error-text.ts';
-import { consulStatusOf, parseFlag, textHeaders } from '../../consul/agent-api.ts';
-import { invalid } from '../../consul/fields.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { consulStatusOf, parseFlag, textHeaders } from '../../shared/consul/agent-api.ts';
+import { invalid } from '../../shared/consul/fields.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { readJson } from '../json.ts';
 import { RefusalError } from './member-calls.ts';
 

@@ -2,8 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isObject } from '../../consul/file-definitions.ts';
-import { embeddedCheckFields } from '../../consul/known-fields.ts';
+import { isObject } from '../../shared/consul/file-definitions.ts';
+import { embeddedCheckFields } from '../../shared/consul/known-fields.ts';
 import type { Body } from '../config/agent-config.ts';
 import { parseObject } from '../json.ts';
 import type { CheckOutcome } from '../services/check-runner.ts';

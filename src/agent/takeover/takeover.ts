@@ -4,9 +4,9 @@
  */
 
 import { readdir } from 'node:fs/promises';
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { defaultReason } from '../../consul/agent-api.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { defaultReason } from '../../shared/consul/agent-api.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { type SavedResult, subjectOf } from '../services/check-runner.ts';

@@ -1,4 +1,4 @@
-import type { ServedOptions } from '../../model/service.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { nameIn } from './grants.ts';

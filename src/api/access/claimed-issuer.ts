@@ -1,4 +1,4 @@
-import { shortLine } from '../../base/text/printable.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
 
 /**
  * Returns the issuer that a token claims, without verification. For a JWT-SVID without an issuer, this is its trust domain.

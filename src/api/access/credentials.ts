@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
-import { andThen, type Eventually } from '../../base/eventually.ts';
-import { memoize } from '../../base/memoize.ts';
-import type { ReadLimit } from '../../model/access/read-limits.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { enrolAgain } from '../../model/nodes/enrol-again.ts';
-import { rightsOf, type StoredToken, type TokenService } from '../../model/tokens.ts';
+import { andThen, type Eventually } from '../../shared/base/eventually.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import type { ReadLimit } from '../../shared/model/access/read-limits.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { enrolAgain } from '../../shared/model/nodes/enrol-again.ts';
+import { rightsOf, type StoredToken, type TokenService } from '../../shared/model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
 import { readLimitOf } from './limited-readers.ts';

@@ -1,5 +1,5 @@
-import { environmentsOf } from '../../model/access/write-rights.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { environmentsOf } from '../../shared/model/access/write-rights.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import type { Permissions } from '../operation-context.ts';
 import type { Identity } from './identity.ts';
 

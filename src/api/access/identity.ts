@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import type { Eventually } from '../../base/eventually.ts';
-import type { ReadLimit } from '../../model/access/read-limits.ts';
-import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
+import type { Eventually } from '../../shared/base/eventually.ts';
+import type { ReadLimit } from '../../shared/model/access/read-limits.ts';
+import { type IdentityRecord, type Rights, rightsOf } from '../../shared/model/tokens.ts';
 
 /** Who calls, and with which rights. */
 export interface Identity extends Rights {

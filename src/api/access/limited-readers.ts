@@ -1,14 +1,14 @@
-/** This file decides which reads a limited reader may ask for. `model/visibility.ts` filters their results. */
+/** This file decides which reads a limited reader may ask for. `shared/model/visibility.ts` filters their results. */
 
-import { andThen } from '../../base/eventually.ts';
-import { nodeInstanceKey } from '../../consul/hosted-registration.ts';
-import { allServices, mayLookUp, type ReadLimit, readGrantOf } from '../../model/access/read-limits.ts';
-import type { ListingScope } from '../../model/compat.ts';
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { ServiceLookup } from '../../model/gateway.ts';
-import { standsForNodes } from '../../model/nodes/nodes.ts';
-import type { ClusterStatus, HealthReport, InstanceFilter } from '../../model/service.ts';
-import type { Rights } from '../../model/tokens.ts';
+import { andThen } from '../../shared/base/eventually.ts';
+import { nodeInstanceKey } from '../../shared/consul/hosted-registration.ts';
+import { allServices, mayLookUp, type ReadLimit, readGrantOf } from '../../shared/model/access/read-limits.ts';
+import type { ListingScope } from '../../shared/model/compat.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { ServiceLookup } from '../../shared/model/gateway.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { ClusterStatus, HealthReport, InstanceFilter } from '../../shared/model/service.ts';
+import type { Rights } from '../../shared/model/tokens.ts';
 import type { Operation } from '../operations.ts';
 import type { Identity } from './identity.ts';
 

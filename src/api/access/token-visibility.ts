@@ -1,6 +1,6 @@
-import { isFurther } from '../../model/environment-names.ts';
-import type { Environment } from '../../model/records.ts';
-import { defaultVisibility, naming, type Visibility } from '../../model/visibility.ts';
+import { isFurther } from '../../shared/model/environment-names.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { defaultVisibility, naming, type Visibility } from '../../shared/model/visibility.ts';
 import type { Identity } from './identity.ts';
 
 /** Each request has an identity of its own, but the requests of one token share the objects with its limits. */

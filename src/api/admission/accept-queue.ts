@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers';
-import type { Backlog } from '../../base/runtime/backlog.ts';
+import type { Backlog } from '../../shared/base/runtime/backlog.ts';
 
 /** The length of the kernel's accept queue for Node's servers. The kernel silently drops further connections. */
 const queueLength = 511;

@@ -1,5 +1,5 @@
-import { openFilesLimit } from '../../base/runtime/open-files.ts';
-import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
+import { openFilesLimit } from '../../shared/base/runtime/open-files.ts';
+import { heapLimitBytes } from '../../shared/base/runtime/process-heap.ts';
 
 const maxConnections = 16_384;
 

@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
 import type { HeapGuard, OpenConnection } from './heap-guard.ts';

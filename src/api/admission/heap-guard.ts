@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { whenHeapIsNearlyFull } from '../../base/runtime/process-heap.ts';
+import { whenHeapIsNearlyFull } from '../../shared/base/runtime/process-heap.ts';
 import type { HeldMemory } from './held-memory.ts';
 
 /** The assumed memory of a connection and of each open request. It only ranks clients, so it need not be exact. */

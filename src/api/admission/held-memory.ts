@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import { clientOf } from './client-address.ts';
 
 /** A client that does not send the rest of its request, or reads nothing, is disconnected after this time. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { interceptEvents } from '../../listeners/node-internals.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { interceptEvents } from '../../shared/listeners/node-internals.ts';
 import { clientOf } from './client-address.ts';
 
 /**

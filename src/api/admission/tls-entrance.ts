@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
-import { onTlsError } from '../../listeners/node-internals.ts';
+import { onTlsError } from '../../shared/listeners/node-internals.ts';
 import type { Connections } from './connections.ts';
 import { receiveInTurn } from './socket-turns.ts';
 

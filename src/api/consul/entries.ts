@@ -1,17 +1,17 @@
 import { isIP, isIPv6 } from 'node:net';
-import { type AgentServiceHealth, nodeIdOf, serviceHealthOf } from '../../consul/agent-api.ts';
-import type { CheckState } from '../../model/checks/checks.ts';
-import { type ConsulCheck, isPartOfNode } from '../../model/compat.ts';
-import { type IndexOrigin, indexOfRevision } from '../../model/consul/indexes.ts';
-import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
-import type { Instance } from '../../model/machine.ts';
-import { membersService } from '../../model/members-service.ts';
-import { isEngineSilent } from '../../model/nodes/engine-check.ts';
-import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
-import { isHosted, ownerOf } from '../../model/owners.ts';
-import type { ElectionLookup } from '../../model/selector/selector.ts';
-import { withTrueLabels } from '../../model/selector/shown-labels.ts';
-import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
+import { type AgentServiceHealth, nodeIdOf, serviceHealthOf } from '../../shared/consul/agent-api.ts';
+import type { CheckState } from '../../shared/model/checks/checks.ts';
+import { type ConsulCheck, isPartOfNode } from '../../shared/model/compat.ts';
+import { type IndexOrigin, indexOfRevision } from '../../shared/model/consul/indexes.ts';
+import { nodeOf, type ShownNode, type ShownService, shownService } from '../../shared/model/consul/shown-service.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import { isEngineSilent } from '../../shared/model/nodes/engine-check.ts';
+import { agentCheckId, isNodeInstance } from '../../shared/model/nodes/nodes.ts';
+import { isHosted, ownerOf } from '../../shared/model/owners.ts';
+import type { ElectionLookup } from '../../shared/model/selector/selector.ts';
+import { withTrueLabels } from '../../shared/model/selector/shown-labels.ts';
+import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../shared/model/traffic.ts';
 
 /** Builds the objects of Consul's responses. Each instance brings its own node (`nodeOf`) and that node's checks. */
 
@@ -161,7 +161,7 @@ export interface HealthCheck {
 
 const presumedOutput = 'This result is from before the restart of the registry. There is no newer result yet.';
 
-/** Consul has no status `unknown`. The table in `model/traffic.ts` says what stands in for it. */
+/** Consul has no status `unknown`. The table in `shared/model/traffic.ts` says what stands in for it. */
 function statusOfCheck(state: CheckState | undefined, instance: Instance): string {
   if (state?.status === 'unknown' && instance.presumed && isTakenAsUp(instance))
     return traffic[conditionOf(instance).health].consul;

@@ -1,9 +1,9 @@
 /** Refuses the requests to Consul's API that would reach other data than their sender means. */
 
 import { posix } from 'node:path';
-import { refuseOtherNamespace } from '../../consul/namespaces.ts';
-import { consulKey, type ListingView } from '../../model/compat.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { refuseOtherNamespace } from '../../shared/consul/namespaces.ts';
+import { consulKey, type ListingView } from '../../shared/model/compat.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,11 +1,11 @@
 /** Builds the response of `agent/members`, which lists the members of the cluster as servers and the nodes as clients. */
 
-import { longStep, slice } from '../../base/slices.ts';
-import { consulVersion } from '../../consul/agent-api.ts';
-import type { ListingView } from '../../model/compat.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
-import { endpointOf } from '../../model/endpoints.ts';
-import { agentService } from '../../model/nodes/nodes.ts';
+import { longStep, slice } from '../../shared/base/slices.ts';
+import { consulVersion } from '../../shared/consul/agent-api.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import { nodeOf } from '../../shared/model/consul/shown-service.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
+import { agentService } from '../../shared/model/nodes/nodes.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';

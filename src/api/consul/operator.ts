@@ -1,9 +1,9 @@
 /** Shows the members of the cluster as the servers in Consul's reads below `operator/`. */
 
-import { consulVersion } from '../../consul/agent-api.ts';
-import { keepsUp } from '../../model/advice/commit-ability.ts';
-import { endpointOf, endpointText } from '../../model/endpoints.ts';
-import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
+import { consulVersion } from '../../shared/consul/agent-api.ts';
+import { keepsUp } from '../../shared/model/advice/commit-ability.ts';
+import { endpointOf, endpointText } from '../../shared/model/endpoints.ts';
+import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
 
 export interface AutopilotHealth {
   readonly Healthy: boolean;

@@ -3,17 +3,23 @@
  * and that returns the instances without a critical check, as Consul's queries do by default.
  */
 
-import { longStep, slice } from '../../base/slices.ts';
-import { scopeOfService } from '../../consul/members-alias.ts';
-import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
-import type { ListingView } from '../../model/compat.ts';
-import { hasNoAddress } from '../../model/consul/meta.ts';
-import { isFurther } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Instance } from '../../model/machine.ts';
-import { nearestDatacenter } from '../../model/regions/datacenters.ts';
-import { isPeerRegion } from '../../model/regions/listed-regions.ts';
-import { electionsAmong, isLongLabel, isReserved, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
+import { longStep, slice } from '../../shared/base/slices.ts';
+import { scopeOfService } from '../../shared/consul/members-alias.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import { hasNoAddress } from '../../shared/model/consul/meta.ts';
+import { isFurther } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { isPeerRegion } from '../../shared/model/regions/listed-regions.ts';
+import {
+  electionsAmong,
+  isLongLabel,
+  isReserved,
+  matcherOf,
+  selectorOfTags,
+} from '../../shared/model/selector/selector.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { allChecksOf, entryOf, toHealthEntry } from './entries.ts';

@@ -1,10 +1,10 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { consulStatusOf, parseFlag } from '../../consul/agent-api.ts';
-import { secondsOf, waitMsOf } from '../../consul/go-duration.ts';
-import { outageHeader } from '../../listeners/agent-protocol.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { hostedParameter } from '../../model/nodes/hosted.ts';
-import { nodeNames } from '../../model/nodes/nodes.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { consulStatusOf, parseFlag } from '../../shared/consul/agent-api.ts';
+import { secondsOf, waitMsOf } from '../../shared/consul/go-duration.ts';
+import { outageHeader } from '../../shared/listeners/agent-protocol.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { hostedParameter } from '../../shared/model/nodes/hosted.ts';
+import { nodeNames } from '../../shared/model/nodes/nodes.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { Freshness } from '../call.ts';
 import { statusOf } from '../error-table.ts';

@@ -1,20 +1,20 @@
-import { bytesPerOwnBuffer, inOwnMemory } from '../../base/own-memory.ts';
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { bytesPerOwnBuffer, inOwnMemory } from '../../shared/base/own-memory.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import {
   checkShape as check,
   sharedServiceShape as ofService,
   serviceShape as service,
-} from '../../consul/agent-api.ts';
-import { parseFilter, type Shape } from '../../consul/filter.ts';
-import type { ListingView } from '../../model/compat.ts';
-import type { IndexOrigin } from '../../model/consul/indexes.ts';
-import { hasNoAddress } from '../../model/consul/meta.ts';
-import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
-import type { Instance } from '../../model/machine.ts';
-import { standsForNodes } from '../../model/nodes/nodes.ts';
-import type { Environment } from '../../model/records.ts';
-import { nearestInstances } from '../../model/regions/nearest.ts';
-import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
+} from '../../shared/consul/agent-api.ts';
+import { parseFilter, type Shape } from '../../shared/consul/filter.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import type { IndexOrigin } from '../../shared/model/consul/indexes.ts';
+import { hasNoAddress } from '../../shared/model/consul/meta.ts';
+import { nodeOf, shownService } from '../../shared/model/consul/shown-service.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { nearestInstances } from '../../shared/model/regions/nearest.ts';
+import { electionsAmong, matcherOf, selectorOfTags } from '../../shared/model/selector/selector.ts';
 import { concatenating } from '../encoding.ts';
 import {
   type CatalogEntry,

@@ -1,14 +1,14 @@
 import { isIP } from 'node:net';
-import { type Sliced, slice } from '../../base/slices.ts';
-import { parseHost, type ServiceName } from '../../listeners/dns-names.ts';
-import { encodeNameless, type NamelessAnswer } from '../../listeners/dns-packets.ts';
-import type { ListingView } from '../../model/compat.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
-import { endpointOf } from '../../model/endpoints.ts';
-import { maxWeight } from '../../model/maintenance.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import { isHosted } from '../../model/owners.ts';
-import { hasLeaderLabel, selectorOfName } from '../../model/selector/selector.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { parseHost, type ServiceName } from '../../shared/listeners/dns-names.ts';
+import { encodeNameless, type NamelessAnswer } from '../../shared/listeners/dns-packets.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import { nodeOf } from '../../shared/model/consul/shown-service.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
+import { maxWeight } from '../../shared/model/maintenance.ts';
+import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
+import { isHosted } from '../../shared/model/owners.ts';
+import { hasLeaderLabel, selectorOfName } from '../../shared/model/selector/selector.ts';
 import { type DnsTarget, findingTargets, hostForType, hostOf } from './targets.ts';
 
 /** The records of a name; `null` if the name does not exist. */

@@ -1,11 +1,11 @@
 /** Reverse lookups, which find the name of a node or a service by its IP address. */
 
 import { isIP } from 'node:net';
-import { isLoopback } from '../../base/loopback.ts';
-import { longStep, slice } from '../../base/slices.ts';
-import type { ListingView } from '../../model/compat.ts';
-import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { longStep, slice } from '../../shared/base/slices.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import { nodeOf, shownService } from '../../shared/model/consul/shown-service.ts';
+import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
 import { hostOf } from './targets.ts';
 
 /** Estimated memory of an address and its name. */

@@ -1,10 +1,16 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, isIPv6, type Server, Socket } from 'node:net';
-import { andThen } from '../../base/eventually.ts';
-import { inNetworks } from '../../base/networks.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { encodeResponse, maxQueryBytes, type Response, readQuery, responseCodes } from '../../listeners/dns-packets.ts';
+import { andThen } from '../../shared/base/eventually.ts';
+import { inNetworks } from '../../shared/base/networks.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import {
+  encodeResponse,
+  maxQueryBytes,
+  type Response,
+  readQuery,
+  responseCodes,
+} from '../../shared/listeners/dns-packets.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { Call } from '../call.ts';

@@ -1,26 +1,26 @@
 import { isIP } from 'node:net';
-import { isLoopback } from '../../base/loopback.ts';
-import { plainAddress } from '../../base/networks.ts';
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { hostInRegion, parseHost, type ServiceName } from '../../listeners/dns-names.ts';
-import { hasNoAddress } from '../../model/consul/meta.ts';
-import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
-import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
-import type { Instance } from '../../model/machine.ts';
-import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import type { Environment } from '../../model/records.ts';
-import { nearestDatacenter } from '../../model/regions/datacenters.ts';
-import { isPeerRegion } from '../../model/regions/listed-regions.ts';
-import { nearestInstances } from '../../model/regions/nearest.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { plainAddress } from '../../shared/base/networks.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { hostInRegion, parseHost, type ServiceName } from '../../shared/listeners/dns-names.ts';
+import { hasNoAddress } from '../../shared/model/consul/meta.ts';
+import { nodeOf, type ShownService, shownService } from '../../shared/model/consul/shown-service.ts';
+import { type Endpoint, endpointsOf } from '../../shared/model/endpoints.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { defaultWeight, maxWeight } from '../../shared/model/maintenance.ts';
+import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { isPeerRegion } from '../../shared/model/regions/listed-regions.ts';
+import { nearestInstances } from '../../shared/model/regions/nearest.ts';
 import {
   electionsAmong,
   hasLeaderLabel,
   type Matcher,
   matcherOf,
   selectorOfName,
-} from '../../model/selector/selector.ts';
-import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
+} from '../../shared/model/selector/selector.ts';
+import { type Choice, choiceOf, conditionOf, never, traffic } from '../../shared/model/traffic.ts';
 
 /** Where a name sends its clients. */
 export interface DnsTarget extends Endpoint {
@@ -35,7 +35,7 @@ export interface DnsTarget extends Endpoint {
 const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
 
 /**
- * Finds the instances that match a name and get traffic, which the table in `model/traffic.ts` decides.
+ * Finds the instances that match a name and get traffic, which the table in `shared/model/traffic.ts` decides.
  * @returns `null` if the name does not exist, and an empty list if it is only the end of a longer name
  */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.

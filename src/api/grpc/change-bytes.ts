@@ -1,8 +1,8 @@
 import protobuf from 'protobufjs';
-import { memoize } from '../../base/memoize.ts';
-import { RecentWeakMap } from '../../base/recent-weak-map.ts';
-import { messageOf } from '../../wire/protocol.ts';
-import type { ChangeMessage, WatchResponse } from '../../wire/watch-messages.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
+import { messageOf } from '../../shared/grpc-messages/protocol.ts';
+import type { ChangeMessage, WatchResponse } from '../../shared/grpc-messages/watch-messages.ts';
 import { Slabs } from '../cached-bytes.ts';
 
 const responses = messageOf<WatchResponse>('manifest.v1.WatchResponse');

@@ -1,6 +1,6 @@
-import type { Eventually } from '../../base/eventually.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import type { Eventually } from '../../shared/base/eventually.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { Call } from '../call.ts';
 import { concatenating } from '../encoding.ts';
 

@@ -1,10 +1,14 @@
-import { RegistryError } from '../../model/errors.ts';
-import { maxDelayedLeasesPerCall, maxLookupsPerCall } from '../../model/gateway.ts';
-import { parseConsistency } from '../../model/queries/queries.ts';
-import { parseName } from '../../model/validation/validation.ts';
-import type { ExtendLeasesRequest, GetServicesRequest, ServiceLookupResult } from '../../wire/gateway-messages.ts';
-import { listEntryCounter } from '../../wire/list-entries.ts';
-import { toQueryResponse } from '../../wire/query-messages.ts';
+import type {
+  ExtendLeasesRequest,
+  GetServicesRequest,
+  ServiceLookupResult,
+} from '../../shared/grpc-messages/gateway-messages.ts';
+import { listEntryCounter } from '../../shared/grpc-messages/list-entries.ts';
+import { toQueryResponse } from '../../shared/grpc-messages/query-messages.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { maxDelayedLeasesPerCall, maxLookupsPerCall } from '../../shared/model/gateway.ts';
+import { parseConsistency } from '../../shared/model/queries/queries.ts';
+import { parseName } from '../../shared/model/validation/validation.ts';
 import { operations } from '../operations.ts';
 import { refuseLongLists, type Translations, unary } from './calls.ts';
 import { encodedPage } from './record-bytes.ts';

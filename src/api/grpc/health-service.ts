@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import type { ServingStatus } from 'grpc-health-check';
 import type { Logger } from 'pino';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterService } from '../../model/service.ts';
-import { clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
+import { clusterServiceName, registryServiceName } from '../../shared/grpc-messages/protocol.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterService } from '../../shared/model/service.ts';
 import { operations } from '../operations.ts';
 import { stopping } from '../stopping.ts';
 import { type Exchange, type Translations, unary } from './calls.ts';

@@ -1,5 +1,5 @@
-import type { HeartbeatFailure, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
-import { parseHeartbeatTargets } from '../../model/validation/validation.ts';
+import type { HeartbeatFailure, HeartbeatsResult, HeartbeatTarget } from '../../shared/model/records.ts';
+import { parseHeartbeatTargets } from '../../shared/model/validation/validation.ts';
 
 type Batch = readonly HeartbeatTarget[];
 

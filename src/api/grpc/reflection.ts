@@ -3,7 +3,7 @@ import type { MessageTypeDefinition } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
 import { protoPath as healthFile } from 'grpc-health-check';
 import protobuf from 'protobufjs';
-import { schema } from '../../wire/schema.ts';
+import { schema } from '../../shared/grpc-messages/schema.ts';
 import { operations } from '../operations.ts';
 import type { Exchange, Translations } from './calls.ts';
 import { describeFiles } from './file-descriptors.ts';

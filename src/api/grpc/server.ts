@@ -1,14 +1,14 @@
 import { service as healthService } from 'grpc-health-check';
-import { locksServiceName } from '../../wire/locks.ts';
+import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
 import {
   adminServiceName,
   clusterServiceName,
   gatewayServiceName,
   registryServiceName,
   serviceOf,
-} from '../../wire/protocol.ts';
-import { schema } from '../../wire/schema.ts';
-import { sourcesServiceName } from '../../wire/sources.ts';
+} from '../../shared/grpc-messages/protocol.ts';
+import { schema } from '../../shared/grpc-messages/schema.ts';
+import { sourcesServiceName } from '../../shared/grpc-messages/sources.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { Pipeline } from '../pipeline.ts';
 import { adminMethods } from './admin-service.ts';

@@ -1,7 +1,7 @@
-import { parseConsistency } from '../../model/queries/queries.ts';
-import { checkItemCount, maxChangeRequestBytes } from '../../model/validation/source-requests.ts';
-import { listEntryCounter } from '../../wire/list-entries.ts';
-import { type ListSourcesRequest, toListSourcesResponse } from '../../wire/sources.ts';
+import { listEntryCounter } from '../../shared/grpc-messages/list-entries.ts';
+import { type ListSourcesRequest, toListSourcesResponse } from '../../shared/grpc-messages/sources.ts';
+import { parseConsistency } from '../../shared/model/queries/queries.ts';
+import { checkItemCount, maxChangeRequestBytes } from '../../shared/model/validation/source-requests.ts';
 import { operations } from '../operations.ts';
 import { plain, type Translations, unary } from './calls.ts';
 

@@ -1,5 +1,5 @@
 import protobuf from 'protobufjs';
-import { sparseObject } from '../../base/sparse-objects.ts';
+import { sparseObject } from '../../shared/base/sparse-objects.ts';
 
 /**
  * Makes protobufjs decode all maps into objects from `sparseObject`. In ordinary objects, V8 allocates arrays for

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { interceptEvents, isPausedByHttpServer, parseFromDataEvents } from '../../listeners/node-internals.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { interceptEvents, isPausedByHttpServer, parseFromDataEvents } from '../../shared/listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
 import { receiveLater } from '../admission/socket-turns.ts';
 

@@ -2,7 +2,7 @@ import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
-import { SharedLimit } from '../../base/runtime/shared-limit.ts';
+import { SharedLimit } from '../../shared/base/runtime/shared-limit.ts';
 import type { RestReply, RestRequest } from './route.ts';
 
 /** Shorter responses are not compressed, because they fit into one or two packets anyway. */

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { isLoopback } from '../../base/loopback.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
 
 /**
  * `Content-Type` is omitted on purpose. Browsers cache the result of a preflight, which must not allow a write to the

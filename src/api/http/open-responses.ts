@@ -1,8 +1,12 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { memoize } from '../../base/memoize.ts';
-import { asSparse } from '../../base/sparse-objects.ts';
-import { closeConnectionAfter, closeQueuedResponse, skipFurtherRequests } from '../../listeners/node-internals.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { asSparse } from '../../shared/base/sparse-objects.ts';
+import {
+  closeConnectionAfter,
+  closeQueuedResponse,
+  skipFurtherRequests,
+} from '../../shared/listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
 import { memoryOfHead } from './requests.ts';
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
-import { RegistryError } from '../../model/errors.ts';
-import { optional, parseConsistency, parseLongPoll } from '../../model/queries/queries.ts';
-import { leaseId } from '../../model/validation/registration-schemas.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { optional, parseConsistency, parseLongPoll } from '../../shared/model/queries/queries.ts';
+import { leaseId } from '../../shared/model/validation/registration-schemas.ts';
 import type { Freshness } from '../call.ts';
 import type { RestRequest } from './route.ts';
 

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
-import type { Eventually } from '../../base/eventually.ts';
-import { borrowBuffer } from '../../base/runtime/response-buffers.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import type { Sliced } from '../../base/slices.ts';
+import type { Eventually } from '../../shared/base/eventually.ts';
+import { borrowBuffer } from '../../shared/base/runtime/response-buffers.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
 import type { ElementJson } from '../encoding.ts';
 import { bytesPerSlice, concatenating } from '../encoding.ts';
 

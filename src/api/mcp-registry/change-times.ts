@@ -1,6 +1,6 @@
-import { isFurther } from '../../model/environment-names.ts';
-import type { PastChange } from '../../model/history.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { isFurther } from '../../shared/model/environment-names.ts';
+import type { PastChange } from '../../shared/model/history.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 

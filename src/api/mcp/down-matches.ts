@@ -3,14 +3,14 @@
  * instances that are up, and because the instances of such a service are often removed already.
  */
 
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
-import type { CapabilityQuery } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
-import { descriptionIn } from '../../search/description.ts';
-import { searchedTextOf } from '../../search/searched-text.ts';
-import { fitOf, weightedTermsOf } from '../../search/terms.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import type { InstanceRecord, WatchedRecord } from '../../shared/model/records.ts';
+import type { CapabilityQuery } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { descriptionIn } from '../../shared/search/description.ts';
+import { searchedTextOf } from '../../shared/search/searched-text.ts';
+import { fitOf, weightedTermsOf } from '../../shared/search/terms.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService } from './lookups.ts';
 import type { McpReader } from './reader.ts';

@@ -3,16 +3,16 @@
  * time, so the tools run their reads one after another.
  */
 
-import { nearestName } from '../../base/text/nearest-name.ts';
-import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
-import { allEnvironments, isFurther } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { PastChange } from '../../model/history.ts';
-import { cursorAfter } from '../../model/queries/cursor.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter, ServiceSummary } from '../../model/service.ts';
-import { maxIdCharacters } from '../../model/validation/registration-schemas.ts';
+import { nearestName } from '../../shared/base/text/nearest-name.ts';
+import { unlessBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
+import { allEnvironments, isFurther } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { PastChange } from '../../shared/model/history.ts';
+import { cursorAfter } from '../../shared/model/queries/cursor.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { regionsPhraseOf } from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, ServiceSummary } from '../../shared/model/service.ts';
+import { maxIdCharacters } from '../../shared/model/validation/registration-schemas.ts';
 import { operations } from '../operations.ts';
 import type { McpReader } from './reader.ts';
 

@@ -1,7 +1,7 @@
-import { distinctFacts } from '../../model/causes/service-facts.ts';
-import type { Problem } from '../../model/overview.ts';
-import type { Consistency } from '../../model/service.ts';
-import { servingOf } from '../../model/verdict.ts';
+import { distinctFacts } from '../../shared/model/causes/service-facts.ts';
+import type { Problem } from '../../shared/model/overview.ts';
+import type { Consistency } from '../../shared/model/service.ts';
+import { servingOf } from '../../shared/model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { McpReader } from './reader.ts';

@@ -1,10 +1,10 @@
 /** This file tells an agent about the copies of other regions (docs/regions.md). */
 
-import type { Eventually } from '../../base/eventually.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { allDatacenters, datacenterOf, localDatacenter } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+import type { Eventually } from '../../shared/base/eventually.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { allDatacenters, datacenterOf, localDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, ReadResponse } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
 import { operations } from '../operations.ts';
 import type { McpReader } from './reader.ts';
 import { listOf, maxItems, type ToolOutput } from './results.ts';

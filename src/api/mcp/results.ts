@@ -4,13 +4,13 @@
  */
 
 import semver from 'semver';
-import { shortLine } from '../../base/text/printable.ts';
-import type { McpTool } from '../../model/checks/mcp-findings.ts';
-import type { InstanceRecord, Metadata, WatchedRecord } from '../../model/records.ts';
-import { isServing, isTakenAsUp } from '../../model/traffic.ts';
-import { descriptionIn } from '../../search/description.ts';
-import { toolCountIn, toolsIn } from '../../search/listed-tools.ts';
-import { fitOf, weightedTermsOf } from '../../search/terms.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import type { McpTool } from '../../shared/model/checks/mcp-findings.ts';
+import type { InstanceRecord, Metadata, WatchedRecord } from '../../shared/model/records.ts';
+import { isServing, isTakenAsUp } from '../../shared/model/traffic.ts';
+import { descriptionIn } from '../../shared/search/description.ts';
+import { toolCountIn, toolsIn } from '../../shared/search/listed-tools.ts';
+import { fitOf, weightedTermsOf } from '../../shared/search/terms.ts';
 
 export type ToolOutput = Record<string, unknown>;
 

@@ -6,11 +6,11 @@ import {
   Server,
   type Transport,
 } from '@modelcontextprotocol/server';
-import { version } from '../../base/runtime/version.ts';
-import { visibleLine } from '../../base/text/printable.ts';
-import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import { parseCatalogQuery } from '../../model/queries/queries.ts';
+import { version } from '../../shared/base/runtime/version.ts';
+import { visibleLine } from '../../shared/base/text/printable.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import { parseCatalogQuery } from '../../shared/model/queries/queries.ts';
 import { operations } from '../operations.ts';
 import { likeCatalog, oneOfEachService } from './lookups.ts';
 import type { McpReader } from './reader.ts';

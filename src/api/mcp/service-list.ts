@@ -1,15 +1,15 @@
 /** This file builds the pages of `list_services`: first the services with a problem, then the others, each part by name. */
 
-import { unlessBeyondReadLimit } from '../../model/access/read-limits.ts';
-import type { ServiceHealth } from '../../model/dependencies.ts';
-import type { ProblemKind } from '../../model/overview.ts';
-import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
-import type { Metadata } from '../../model/records.ts';
-import { localDatacenter } from '../../model/regions/datacenters.ts';
-import type { CatalogQuery, InstanceFilter } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
-import { serves, type Verdict } from '../../model/verdict.ts';
-import { descriptionIn } from '../../search/description.ts';
+import { unlessBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
+import type { ServiceHealth } from '../../shared/model/dependencies.ts';
+import type { ProblemKind } from '../../shared/model/overview.ts';
+import { cursorAfter, parseCursor } from '../../shared/model/queries/cursor.ts';
+import type { Metadata } from '../../shared/model/records.ts';
+import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { CatalogQuery, InstanceFilter } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { serves, type Verdict } from '../../shared/model/verdict.ts';
+import { descriptionIn } from '../../shared/search/description.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, likeCatalog, oneOfEachService, summariesOf } from './lookups.ts';
 import type { McpReader } from './reader.ts';

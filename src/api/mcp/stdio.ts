@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Server } from '@modelcontextprotocol/server';
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio';
-import { errorText } from '../../base/text/error-text.ts';
-import { isBeyondReadLimit } from '../../model/access/read-limits.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterService, RegistryService } from '../../model/service.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterService, RegistryService } from '../../shared/model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import type { McpReader } from './reader.ts';
 import { ResourceUpdates, subscriptionIn, withServedResources } from './resources.ts';

@@ -1,5 +1,5 @@
-import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
-import { countText, failingCallsOf, type Verdict, verdictText } from '../../model/verdict.ts';
+import { type CountedService, failedNodesText } from '../../shared/model/nodes/failed-nodes.ts';
+import { countText, failingCallsOf, type Verdict, verdictText } from '../../shared/model/verdict.ts';
 import { cut, type ToolOutput } from './results.ts';
 
 const maxCallCharacters = 600;

@@ -1,11 +1,11 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import { type GuardedPart, guardedParts } from '../../base/report-guard.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { MemberMetrics } from '../../member/context/member-metrics.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterService, RegistryService } from '../../model/service.ts';
-import type { SourceRecord } from '../../model/sources/sources.ts';
+import { type GuardedPart, guardedParts } from '../../shared/base/report-guard.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterService, RegistryService } from '../../shared/model/service.ts';
+import type { SourceRecord } from '../../shared/model/sources/sources.ts';
 import { type ApiMetrics, type Protocol, type XdsMetrics, xdsResourceTypes } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';

@@ -3,8 +3,8 @@
  * and would delay heartbeats in a cluster with thousands of services.
  */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { ServiceState, ServiceStates } from '../../model/overview.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import type { ServiceState, ServiceStates } from '../../shared/model/overview.ts';
 
 const charactersPerPiece = 64 * 1024;
 

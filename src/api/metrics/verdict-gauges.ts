@@ -1,6 +1,6 @@
 import { Gauge, type Registry } from 'prom-client';
-import type { Overview } from '../../model/overview.ts';
-import { verdictsOf } from '../../model/verdict.ts';
+import type { Overview } from '../../shared/model/overview.ts';
+import { verdictsOf } from '../../shared/model/verdict.ts';
 
 /** Only the worst services get series of their own, so that a large outage does not flood Prometheus. */
 const maxServices = 100;

@@ -1,15 +1,15 @@
 /** Finds what goes with a node when it is removed. The names of nodes are in lower case here. */
 
-import { longStep, slice } from '../../base/slices.ts';
-import { owningNodeOf, owningNodeOfSession } from '../../model/access/node-limits.ts';
-import type { CompatService, ListingView } from '../../model/compat.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Session } from '../../model/keys/sessions.ts';
-import type { Instance } from '../../model/machine.ts';
-import { isExternal, standsForNodes } from '../../model/nodes/nodes.ts';
-import { isHosted } from '../../model/owners.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import { standingOf } from '../../model/traffic.ts';
+import { longStep, slice } from '../../shared/base/slices.ts';
+import { owningNodeOf, owningNodeOfSession } from '../../shared/model/access/node-limits.ts';
+import type { CompatService, ListingView } from '../../shared/model/compat.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Session } from '../../shared/model/keys/sessions.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { isExternal, standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import { isHosted } from '../../shared/model/owners.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { standingOf } from '../../shared/model/traffic.ts';
 import type { Services } from '../operation-context.ts';
 
 /** The node's own instance comes last, so that the node stays listed if its removal is interrupted. */

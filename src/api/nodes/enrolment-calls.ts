@@ -1,8 +1,8 @@
 /** The operations with which a node gets its token, and loses it again. */
 
 import { randomBytes } from 'node:crypto';
-import type { AuditNote } from '../../model/access/audit.ts';
-import { invitationTarget } from '../../model/access/invitations.ts';
+import type { AuditNote } from '../../shared/model/access/audit.ts';
+import { invitationTarget } from '../../shared/model/access/invitations.ts';
 import {
   type CreatedNodeInvitation,
   enrolmentActorOf,
@@ -11,17 +11,17 @@ import {
   nodeInvitationPrefix,
   unknownInvitationText,
   withoutPin,
-} from '../../model/access/node-invitations.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { isHosted } from '../../model/owners.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import { isTokenOfNode } from '../../model/tokens.ts';
+} from '../../shared/model/access/node-invitations.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { isHosted } from '../../shared/model/owners.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { isTokenOfNode } from '../../shared/model/tokens.ts';
 import {
   enrolmentRequest,
   nodeName,
   parseNodeInvitationRequest,
-} from '../../model/validation/node-invitation-request.ts';
-import { parseRequest, tokenName } from '../../model/validation/token-request.ts';
+} from '../../shared/model/validation/node-invitation-request.ts';
+import { parseRequest, tokenName } from '../../shared/model/validation/token-request.ts';
 import { auditResultOf } from '../access/audit-trail.ts';
 import { actorOf } from '../access/identity.ts';
 import { adminTokenOf, hashOf, pinOf } from '../access/secrets.ts';

@@ -1,14 +1,14 @@
 /** Begins the maintenance that a host agent has asked for, under the guard of `min_up`. */
 
-import { longStep, slice } from '../../base/slices.ts';
-import { hiddenInstance } from '../../model/access/read-limits.ts';
-import { asReason } from '../../model/causes/reasons.ts';
-import { type CompatService, keyOfNode, type ListingView } from '../../model/compat.ts';
-import { environmentOf, minimumOf } from '../../model/drains/guard.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { Environment, Registration } from '../../model/records.ts';
-import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
+import { longStep, slice } from '../../shared/base/slices.ts';
+import { hiddenInstance } from '../../shared/model/access/read-limits.ts';
+import { asReason } from '../../shared/model/causes/reasons.ts';
+import { type CompatService, keyOfNode, type ListingView } from '../../shared/model/compat.ts';
+import { environmentOf, minimumOf } from '../../shared/model/drains/guard.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { Environment, Registration } from '../../shared/model/records.ts';
+import type { ServedOptions, ServedRegistry } from '../../shared/model/service.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import type { Permissions } from '../operation-context.ts';
 

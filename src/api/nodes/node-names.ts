@@ -1,10 +1,10 @@
-import { type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { HostedInstance } from '../../model/nodes/hosted.ts';
-import { claimOf, isHolderOf } from '../../model/nodes/name-claims.ts';
-import { silentSince } from '../../model/nodes/nodes.ts';
-import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
+import { type CompatService, keyOfNodeInstance } from '../../shared/model/compat.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
+import { claimOf, isHolderOf } from '../../shared/model/nodes/name-claims.ts';
+import { silentSince } from '../../shared/model/nodes/nodes.ts';
+import type { ServedOptions, ServedRegistry } from '../../shared/model/service.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import type { Identity } from '../access/identity.ts';
 

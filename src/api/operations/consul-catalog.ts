@@ -1,27 +1,27 @@
-import { slice } from '../../base/slices.ts';
-import { unknown } from '../../consul/agent-api.ts';
-import type { CatalogRegistration } from '../../consul/catalog-requests.ts';
-import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../consul/definitions.ts';
+import { slice } from '../../shared/base/slices.ts';
+import { unknown } from '../../shared/consul/agent-api.ts';
+import type { CatalogRegistration } from '../../shared/consul/catalog-requests.ts';
+import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../shared/consul/definitions.ts';
 import {
   atNode,
   type ExternalNode,
   externalNodeOf,
   isSameNode,
   toNodeRegistration,
-} from '../../consul/external-nodes.ts';
-import { invalid } from '../../consul/fields.ts';
-import { toDefinition } from '../../consul/mapping.ts';
-import { crossingOf } from '../../model/access/environments.ts';
-import { mayChange } from '../../model/access/write-rights.ts';
-import { type CompatService, keyOfExternalNode, keyOfNode, type ListingView } from '../../model/compat.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Instance } from '../../model/machine.ts';
-import { agentService, standsForNodes } from '../../model/nodes/nodes.ts';
-import { isHosted, refuseHosted } from '../../model/owners.ts';
-import type { Registration } from '../../model/records.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import { hasSecret } from '../../model/validation/secret-in-address.ts';
+} from '../../shared/consul/external-nodes.ts';
+import { invalid } from '../../shared/consul/fields.ts';
+import { toDefinition } from '../../shared/consul/mapping.ts';
+import { crossingOf } from '../../shared/model/access/environments.ts';
+import { mayChange } from '../../shared/model/access/write-rights.ts';
+import { type CompatService, keyOfExternalNode, keyOfNode, type ListingView } from '../../shared/model/compat.ts';
+import { nodeOf } from '../../shared/model/consul/shown-service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { agentService, standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import { isHosted, refuseHosted } from '../../shared/model/owners.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { hasSecret } from '../../shared/model/validation/secret-in-address.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import { instancesOfNode } from '../nodes/belongings.ts';
 import { findNode } from '../nodes/node-names.ts';

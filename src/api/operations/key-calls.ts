@@ -1,11 +1,17 @@
 /** This file has the work of the operations on keys, which is mostly to check the caller's rights. */
 
-import { folderDeletion } from '../../model/access/audit.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { mayReadKey, mayWriteKey } from '../../model/keys/key-rights.ts';
-import type { FoundKeys, KeyOperation, KeyService, KeysQuery, TransactionResult } from '../../model/keys/keys.ts';
-import { isOnTree, isWrite } from '../../model/keys/transactions.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { folderDeletion } from '../../shared/model/access/audit.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { mayReadKey, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
+import type {
+  FoundKeys,
+  KeyOperation,
+  KeyService,
+  KeysQuery,
+  TransactionResult,
+} from '../../shared/model/keys/keys.ts';
+import { isOnTree, isWrite } from '../../shared/model/keys/transactions.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import type { Identity } from '../access/identity.ts';
 import { asRegistryError } from '../error-table.ts';
 import type { Permissions, Services } from '../operation-context.ts';

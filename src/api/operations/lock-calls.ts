@@ -1,6 +1,6 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { ClaimRecord, LockRecord, LockService } from '../../model/locks/locks.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClaimRecord, LockRecord, LockService } from '../../shared/model/locks/locks.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import { nameIn } from '../access/grants.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { stopping } from '../stopping.ts';

@@ -1,18 +1,24 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { randomUUID } from 'node:crypto';
-import { nodeView } from '../../consul/node-view.ts';
-import { parseTerms, type SessionBody } from '../../consul/session-body.ts';
-import { crossingToSession, outsideNode } from '../../model/access/node-limits.ts';
-import { type CompatService, consulKey } from '../../model/compat.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { mayReadKey, mayWriteKey } from '../../model/keys/key-rights.ts';
-import type { KeyOperation } from '../../model/keys/keys.ts';
-import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService } from '../../model/keys/sessions.ts';
-import type { Instance } from '../../model/machine.ts';
-import { agentCheckId } from '../../model/nodes/nodes.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { nodeView } from '../../shared/consul/node-view.ts';
+import { parseTerms, type SessionBody } from '../../shared/consul/session-body.ts';
+import { crossingToSession, outsideNode } from '../../shared/model/access/node-limits.ts';
+import { type CompatService, consulKey } from '../../shared/model/compat.ts';
+import { nodeOf } from '../../shared/model/consul/shown-service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { mayReadKey, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
+import type { KeyOperation } from '../../shared/model/keys/keys.ts';
+import type {
+  FoundSessions,
+  Session,
+  SessionCheck,
+  SessionGuard,
+  SessionService,
+} from '../../shared/model/keys/sessions.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { agentCheckId } from '../../shared/model/nodes/nodes.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import { creatorOf } from '../access/identity.ts';
 import type { CompatOptions } from '../api-options.ts';
 import { findNode, refuseSessionOfRival } from '../nodes/node-names.ts';

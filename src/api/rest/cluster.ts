@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
-import { RegistryError } from '../../model/errors.ts';
-import { single } from '../../model/queries/queries.ts';
-import type { HealthReport } from '../../model/service.ts';
-import { parseName } from '../../model/validation/validation.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { single } from '../../shared/model/queries/queries.ts';
+import type { HealthReport } from '../../shared/model/service.ts';
+import { parseName } from '../../shared/model/validation/validation.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,8 +1,8 @@
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { findingRelated, type RelatedService } from '../../model/dependencies.ts';
-import { single } from '../../model/queries/queries.ts';
-import { parseName } from '../../model/validation/validation.ts';
-import { serves, type Verdict, verdictFor } from '../../model/verdict.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { findingRelated, type RelatedService } from '../../shared/model/dependencies.ts';
+import { single } from '../../shared/model/queries/queries.ts';
+import { parseName } from '../../shared/model/validation/validation.ts';
+import { serves, type Verdict, verdictFor } from '../../shared/model/verdict.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,4 +1,4 @@
-import { memoize } from '../../base/memoize.ts';
+import { memoize } from '../../shared/base/memoize.ts';
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';

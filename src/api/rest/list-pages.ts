@@ -1,7 +1,7 @@
-import type { Eventually } from '../../base/eventually.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { InstanceFilter, InstancePage, ListQuery, ReadResponse } from '../../model/service.ts';
+import type { Eventually } from '../../shared/base/eventually.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import type { InstanceFilter, InstancePage, ListQuery, ReadResponse } from '../../shared/model/service.ts';
 
 /**
  * Reads all pages of a list. Each instance that is registered the whole time is returned once. No page is older than the

@@ -1,6 +1,6 @@
-import { andThen, type Eventually } from '../../base/eventually.ts';
-import { memoize } from '../../base/memoize.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { andThen, type Eventually } from '../../shared/base/eventually.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import {
   longPollParameters,
   parseCapabilityQuery,
@@ -11,13 +11,13 @@ import {
   parseSearchQuery,
   parseWhyQuery,
   single,
-} from '../../model/queries/queries.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
-import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
-import { type Verdict, verdictsOf } from '../../model/verdict.ts';
-import { defaultVisibility, type Visibility } from '../../model/visibility.ts';
+} from '../../shared/model/queries/queries.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { regionsPhraseOf } from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, ReadResponse } from '../../shared/model/service.ts';
+import { parseInstanceId, parseName } from '../../shared/model/validation/validation.ts';
+import { type Verdict, verdictsOf } from '../../shared/model/verdict.ts';
+import { defaultVisibility, type Visibility } from '../../shared/model/visibility.ts';
 import { visibilityOf } from '../access/token-visibility.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';

@@ -7,9 +7,9 @@ import fastify, {
   type FastifyRequest,
   LogController,
 } from 'fastify';
-import { asSparse } from '../../base/sparse-objects.ts';
-import type { HostCheck } from '../../listeners/host-check.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { asSparse } from '../../shared/base/sparse-objects.ts';
+import type { HostCheck } from '../../shared/listeners/host-check.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';

@@ -1,5 +1,5 @@
-import { parseConsistency } from '../../model/queries/queries.ts';
-import { maxChangeRequestBytes } from '../../model/validation/source-requests.ts';
+import { parseConsistency } from '../../shared/model/queries/queries.ts';
+import { maxChangeRequestBytes } from '../../shared/model/validation/source-requests.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
 import {
   parseTarget,

@@ -1,4 +1,9 @@
-import type { SignInCallback, SignInProvider, SignInRequest, StartedSignIn } from '../../model/access/sign-in.ts';
+import type {
+  SignInCallback,
+  SignInProvider,
+  SignInRequest,
+  StartedSignIn,
+} from '../../shared/model/access/sign-in.ts';
 
 export interface ConfiguredProvider extends SignInProvider {
   readonly scopes: readonly string[];

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { memoize } from '../../base/memoize.ts';
-import { LogLimit } from '../../base/runtime/log-limit.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { LogLimit } from '../../shared/base/runtime/log-limit.ts';
 
 const messages = {
   rejection: 'an xDS client rejected a response, and keeps its previous configuration',

@@ -1,9 +1,9 @@
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { slice } from '../../base/slices.ts';
-import type { ListingView } from '../../model/compat.ts';
-import { selectorOfName } from '../../model/selector/selector.ts';
-import { type CallPolicy, commonPolicy, policyIn } from '../../model/xds/call-policy.ts';
-import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { slice } from '../../shared/base/slices.ts';
+import type { ListingView } from '../../shared/model/compat.ts';
+import { selectorOfName } from '../../shared/model/selector/selector.ts';
+import { type CallPolicy, commonPolicy, policyIn } from '../../shared/model/xds/call-policy.ts';
+import { xdsEndpointOf } from '../../shared/model/xds/endpoint.ts';
 import type { AssignmentOptions } from './assignments.ts';
 import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
 import { markOf } from './versions.ts';

@@ -4,9 +4,9 @@
  * the heartbeats and every lookup of the instance. It always keeps the environment.
  */
 
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { isFurther, isPreview, longName } from '../../model/environment-names.ts';
-import type { InstanceRecord, Registration } from '../../model/records.ts';
+import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { isFurther, isPreview, longName } from '../../shared/model/environment-names.ts';
+import type { InstanceRecord, Registration } from '../../shared/model/records.ts';
 import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
 type Wanted = Findable & Pick<Registration, 'name' | 'id'>;

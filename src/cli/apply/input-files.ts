@@ -1,11 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isNode, isScalar, parseAllDocuments } from 'yaml';
-import { errorText } from '../../base/text/error-text.ts';
-import { yamlMistakeIn } from '../../base/text/yaml-mistakes.ts';
-import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
-import { HclError } from '../../consul/hcl/hcl-error.ts';
-import { type HclDocument, parseHcl } from '../../consul/hcl/parser.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { yamlMistakeIn } from '../../shared/base/text/yaml-mistakes.ts';
+import { keepTypedDigits } from '../../shared/base/text/yaml-numbers.ts';
+import { HclError } from '../../shared/consul/hcl/hcl-error.ts';
+import { type HclDocument, parseHcl } from '../../shared/consul/hcl/parser.ts';
 import { parseJson, readText } from '../options/record-flags.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { usageError } from '../terminal/exit-codes.ts';

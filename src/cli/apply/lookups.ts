@@ -1,11 +1,11 @@
 /** Describes an instance by the lookups that find it, so that `apply` can tell an edit from the loss of another instance. */
 
-import { owningNodeKey } from '../../model/access/node-limits.ts';
-import { foundKeys } from '../../model/checks/mcp-findings.ts';
-import { endpointOf } from '../../model/endpoints.ts';
-import { environmentOfWord, longName } from '../../model/environment-names.ts';
-import type { Registration } from '../../model/records.ts';
-import { namesEnvironment } from '../../model/selector/selector.ts';
+import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
+import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
+import { environmentOfWord, longName } from '../../shared/model/environment-names.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import { namesEnvironment } from '../../shared/model/selector/selector.ts';
 
 /** The fields of an entry or a record that decide which lookups find it, and for how long. */
 export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate' | 'checks' | 'permanent'>;

@@ -3,12 +3,12 @@
  * of checks, and the data that only Consul's API shows. A registration would remove these parts, and an update keeps them.
  */
 
-import { mergePatch } from '../../base/merge-patch.ts';
-import { isObject } from '../../consul/file-definitions.ts';
-import { owningNodeKey } from '../../model/access/node-limits.ts';
-import type { InstanceRecord, InstanceUpdate } from '../../model/records.ts';
-import { updatableFields } from '../../model/stored/fields.ts';
-import { sortedJson } from '../../model/validation/json-values.ts';
+import { mergePatch } from '../../shared/base/merge-patch.ts';
+import { isObject } from '../../shared/consul/file-definitions.ts';
+import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
+import type { InstanceRecord, InstanceUpdate } from '../../shared/model/records.ts';
+import { updatableFields } from '../../shared/model/stored/fields.ts';
+import { sortedJson } from '../../shared/model/validation/json-values.ts';
 import { canHaveHiddenParts, changedFields, differencesBetween } from './changed-fields.ts';
 import type { FileEntry } from './services-file.ts';
 

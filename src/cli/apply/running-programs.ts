@@ -1,7 +1,7 @@
 /** An instance that is not permanent belongs to the program that has registered it. Only its lease shows when that program ends. */
 
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import { updateFor } from './read-records.ts';
 import type { FileEntry } from './services-file.ts';
 

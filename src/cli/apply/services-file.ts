@@ -1,10 +1,10 @@
-import { printable } from '../../base/text/printable.ts';
-import { pastedIn } from '../../base/text/yaml-mistakes.ts';
-import { isObject } from '../../consul/file-definitions.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Registration, RegistrationBody } from '../../model/records.ts';
-import { isName } from '../../model/validation/registration-schemas.ts';
-import { parseMaintenance } from '../../model/validation/validation.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { pastedIn } from '../../shared/base/text/yaml-mistakes.ts';
+import { isObject } from '../../shared/consul/file-definitions.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Registration, RegistrationBody } from '../../shared/model/records.ts';
+import { isName } from '../../shared/model/validation/registration-schemas.ts';
+import { parseMaintenance } from '../../shared/model/validation/validation.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';

@@ -4,12 +4,12 @@
  * take effect gets a warning.
  */
 
-import { printable } from '../../base/text/printable.ts';
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
-import { minUpProblem } from '../../model/drains/minimum-texts.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { ownedBySource } from '../../model/sources/source-errors.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { ownedBySource } from '../../shared/model/sources/source-errors.ts';
 import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';

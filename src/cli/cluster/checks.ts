@@ -1,9 +1,15 @@
 import { isUntrusted } from '../../client/calls/call-errors.ts';
-import { inviteCommand, memberCommand, names, removeCommand, useRecover } from '../../model/advice/advice-text.ts';
-import { canCommit } from '../../model/advice/commit-ability.ts';
-import { findingsOf, has, problemTextOf, reminderOf } from '../../model/advice/findings.ts';
-import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
-import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
+import {
+  inviteCommand,
+  memberCommand,
+  names,
+  removeCommand,
+  useRecover,
+} from '../../shared/model/advice/advice-text.ts';
+import { canCommit } from '../../shared/model/advice/commit-ability.ts';
+import { findingsOf, has, problemTextOf, reminderOf } from '../../shared/model/advice/findings.ts';
+import { isStandbyOrReplica, roleOf } from '../../shared/model/member-role.ts';
+import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
 import { asksForToken } from '../options/member-token.ts';
 import { differenceOf, renderTolerance, type StatusView, type Survey } from './member-views.ts';
 

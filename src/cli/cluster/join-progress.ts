@@ -5,9 +5,9 @@ import type { MemberOptions } from '../../config/options.ts';
 import { memberInstance } from '../../member/context/members-service.ts';
 import type { Member } from '../../member/member.ts';
 import { memberRoleOf } from '../../member/membership/membership-keeper.ts';
-import { removeCommand } from '../../model/advice/advice-text.ts';
-import type { ClusterStatus } from '../../model/service.ts';
 import { isJoint, isMember } from '../../raft/membership.ts';
+import { removeCommand } from '../../shared/model/advice/advice-text.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 import { printable } from '../terminal/output.ts';
 import { renderRemoval } from './member-views.ts';
 

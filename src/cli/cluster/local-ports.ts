@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { ClusterStatus } from '../../model/service.ts';
 import { renderFlags, unusedPath } from '../../server/member-files.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 import { tryToListen } from '../serve/ports.ts';
 
 const defaultRestPort = 8_500;

@@ -2,9 +2,9 @@ import { failedByDates, isUntrusted, wasReached } from '../../client/calls/call-
 import type { RemoteMember } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import type { ClusterStatus, MemberStatus, StatusOptions } from '../../model/service.ts';
+import { findingsOf, has, problemTextOf } from '../../shared/model/advice/findings.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterStatus, MemberStatus, StatusOptions } from '../../shared/model/service.ts';
 import { type AddressFlags, givenTokenOf, membersIn, readCa } from '../options/connection-options.ts';
 import { asksForToken } from '../options/member-token.ts';
 import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit-codes.ts';

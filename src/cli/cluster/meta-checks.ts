@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { metaProblems } from '../../consul/mapping.ts';
-import { environmentIn } from '../../model/consul/meta.ts';
-import { standardEnvironments } from '../../model/environment-names.ts';
-import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../model/misleading-tags.ts';
-import type { Environment } from '../../model/records.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { metaProblems } from '../../shared/consul/mapping.ts';
+import { environmentIn } from '../../shared/model/consul/meta.ts';
+import { standardEnvironments } from '../../shared/model/environment-names.ts';
+import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../shared/model/misleading-tags.ts';
+import type { Environment } from '../../shared/model/records.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 

@@ -1,4 +1,4 @@
-import type { InvitationList, InvitationRecord } from '../../model/access/invitations.ts';
+import type { InvitationList, InvitationRecord } from '../../shared/model/access/invitations.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, printable, renderData, renderTable } from '../terminal/output.ts';

@@ -11,7 +11,7 @@ import {
   readText,
   send,
 } from '../../client/rest/requests.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type { MemberFlags } from '../options/config-option.ts';
 import {
   type AddressFlags,

@@ -5,9 +5,9 @@ import {
   registrationOf,
   type ShownCheck,
   standInFor,
-} from '../../consul/imported.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
-import { membersService } from '../../model/members-service.ts';
+} from '../../shared/consul/imported.ts';
+import { nativeName } from '../../shared/model/consul/native-names.ts';
+import { membersService } from '../../shared/model/members-service.ts';
 import type { ConsulApi, ConsulResponse } from '../../sync/consul/consul-api.ts';
 
 /** What the import did with one instance of Consul. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import type { HealthEntry } from '../../consul/imported.ts';
-import { nativeName } from '../../model/consul/native-names.ts';
+import type { HealthEntry } from '../../shared/consul/imported.ts';
+import { nativeName } from '../../shared/model/consul/native-names.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import { syncedId } from '../../sync/consul/synced-instance.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { HealthEntry } from '../../consul/imported.ts';
+import type { HealthEntry } from '../../shared/consul/imported.ts';
 import { type ConsulApi, type ConsulResponse, readBody } from '../../sync/consul/consul-api.ts';
 
 /** Finds what a Consul has besides its services and keys. It reads only names, and never the secret of a token. */

@@ -1,4 +1,4 @@
-import { placeIn } from '../../base/text/saved-text.ts';
+import { placeIn } from '../../shared/base/text/saved-text.ts';
 import {
   checkBodyOf,
   definitionKeys,
@@ -17,8 +17,8 @@ import {
   withCheck,
   without,
   withoutEffect,
-} from '../../consul/file-definitions.ts';
-import type { HclDocument } from '../../consul/hcl/parser.ts';
+} from '../../shared/consul/file-definitions.ts';
+import type { HclDocument } from '../../shared/consul/hcl/parser.ts';
 import type { InputFile } from '../apply/input-files.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 

@@ -1,5 +1,5 @@
-import { has } from '../../model/advice/findings.ts';
-import type { ClusterStatus } from '../../model/service.ts';
+import { has } from '../../shared/model/advice/findings.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 
 /** Result of one status request to a member. */
 export type StatusObservation =

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { backoffMs } from '../../base/backoff.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
+import { backoffMs } from '../../shared/base/backoff.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
 /** How `dev` reaches members that were secured through variables, such as `MANIFEST_SECURE=true`. */

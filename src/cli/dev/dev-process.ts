@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { memberSettings } from '../../base/runtime/member-process.ts';
+import { memberSettings } from '../../shared/base/runtime/member-process.ts';
 import { printable } from '../terminal/output.ts';
 import { exitWithParentFlag, within } from '../terminal/stop-signals.ts';
 import { environmentOfMembers, type PlannedMember, type PlannedProcess, restartDelayMs } from './dev-plan.ts';

@@ -1,6 +1,6 @@
 /** An instance from Consul's API has a hash in its id, but its users know only the id of their file or program. */
 
-import type { InstanceKey } from '../../model/service.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import { type ConnectionFlags, membersIn } from '../options/connection-options.ts';
 import { type DrainClient, isTemporary } from './target.ts';
 
@@ -33,8 +33,8 @@ export async function meantInstance(
 async function idOnThisMachine({ name, id }: InstanceKey, flags: ConnectionFlags): Promise<string | null> {
   const [{ agentSelf, consulApiOfMembers }, { parseService }, { toRegistration }] = await Promise.all([
     import('../consul/connect.ts'),
-    import('../../consul/definitions.ts'),
-    import('../../consul/mapping.ts'),
+    import('../../shared/consul/definitions.ts'),
+    import('../../shared/consul/mapping.ts'),
   ]);
   const api = await consulApiOfMembers([...membersIn(flags).keys()], flags);
   const self = await api.read('/v1/agent/self', agentSelf);

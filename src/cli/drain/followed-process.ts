@@ -1,11 +1,11 @@
 import { sleep } from '../../client/calls/facilities.ts';
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
-import { isGuarded } from '../../model/drains/guard.ts';
-import { apartFrom, workersOf } from '../../model/drains/servers.ts';
-import type { PastChange } from '../../model/history.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { hasPeerAtAddress, sharesAddress } from '../../shared/model/drains/addresses.ts';
+import { isGuarded } from '../../shared/model/drains/guard.ts';
+import { apartFrom, workersOf } from '../../shared/model/drains/servers.ts';
+import type { PastChange } from '../../shared/model/history.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import { proofMsOf } from './recovery.ts';
 import { isAtSiteOf, newestOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import type { TargetContext } from './target.ts';

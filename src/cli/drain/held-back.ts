@@ -1,6 +1,6 @@
-import type { Shortfall } from '../../model/drains/guard.ts';
-import { shortfallText } from '../../model/drains/refusal.ts';
-import { RegistryError } from '../../model/errors.ts';
+import type { Shortfall } from '../../shared/model/drains/guard.ts';
+import { shortfallText } from '../../shared/model/drains/refusal.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 
 /** A refusal by the run itself. Its message says more than its details, so a waiting run prints the message. */
 export class HeldBack extends RegistryError {

@@ -3,12 +3,12 @@
  * that has proved that it works. If the machine keeps running, this process ends the drain.
  */
 
-import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
-import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
-import { isPreview } from '../../model/environment-names.ts';
-import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../shared/model/drains/guard.ts';
+import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import { NodePurposes } from './node-purposes.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';

@@ -1,11 +1,11 @@
 /** Tests the main port of an instance from the machine on which `drain` runs. */
 
 import { connect } from 'node:net';
-import { addressOf } from '../../model/drains/addresses.ts';
-import { whyNotCounted } from '../../model/drains/guard.ts';
-import { type Endpoint, endpointsOf, endpointText } from '../../model/endpoints.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { testPort } from '../../probes/open-port.ts';
+import { addressOf } from '../../shared/model/drains/addresses.ts';
+import { whyNotCounted } from '../../shared/model/drains/guard.ts';
+import { type Endpoint, endpointsOf, endpointText } from '../../shared/model/endpoints.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { testPort } from '../../shared/probes/open-port.ts';
 import { isOfEngine } from './evidence.ts';
 
 const answerTimeoutMs = 3_000;

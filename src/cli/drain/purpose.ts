@@ -3,12 +3,12 @@
  * knows whether it was started for that failure, and whether the process still answers, so the run holds itself back.
  */
 
-import { isSilentAfter } from '../../model/client-partition.ts';
-import { findSuperseded } from '../../model/drains/addresses.ts';
-import { isGuarded } from '../../model/drains/guard.ts';
-import { shortFailureMs } from '../../model/drains/runs.ts';
-import { instanceLabel } from '../../model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { isSilentAfter } from '../../shared/model/client-partition.ts';
+import { findSuperseded } from '../../shared/model/drains/addresses.ts';
+import { isGuarded } from '../../shared/model/drains/guard.ts';
+import { shortFailureMs } from '../../shared/model/drains/runs.ts';
+import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';

@@ -1,11 +1,11 @@
 /** The steps of `drain -- COMMAND`: take a turn, let clients notice, run the command, and wait for the target's return. */
 
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
-import { shortfallIn } from '../../model/drains/refusal.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
+import { shortfallIn } from '../../shared/model/drains/refusal.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
 import { maxEvidenceMs, TooEarly } from './held-back.ts';

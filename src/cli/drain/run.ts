@@ -1,8 +1,8 @@
 /** One run of `drain -- COMMAND` owns its drain. It renews the drain, so that another run can tell whether it still lives. */
 
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { shortfallIn } from '../../model/drains/refusal.ts';
-import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../model/drains/runs.ts';
+import { shortfallIn } from '../../shared/model/drains/refusal.ts';
+import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../shared/model/drains/runs.ts';
 import { hasCode } from './target.ts';
 
 export interface RunUpdate {

@@ -1,10 +1,10 @@
 /** An old id without heartbeats never expires, because its checks reach the new process. That process then has two ids. */
 
-import { shellWord } from '../../base/text/shell-word.ts';
-import { isProbed, needsHeartbeats } from '../../model/checks/checks.ts';
-import { apartFrom } from '../../model/drains/servers.ts';
-import { endpointOf } from '../../model/endpoints.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
+import { isProbed, needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { apartFrom } from '../../shared/model/drains/servers.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { isAtSiteOf } from './succession.ts';
 import type { DrainRequest } from './target.ts';

@@ -1,12 +1,12 @@
 /** The drain of a node covers only what its agent has registered. */
 
-import { isLoopback } from '../../base/loopback.ts';
-import { countOf, environmentOf, minimumOf } from '../../model/drains/guard.ts';
-import { minimumIn } from '../../model/drains/min-up.ts';
-import { workersOf } from '../../model/drains/servers.ts';
-import { endpointsOf } from '../../model/endpoints.ts';
-import { agentCheckId, isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { countOf, environmentOf, minimumOf } from '../../shared/model/drains/guard.ts';
+import { minimumIn } from '../../shared/model/drains/min-up.ts';
+import { workersOf } from '../../shared/model/drains/servers.ts';
+import { endpointsOf } from '../../shared/model/endpoints.ts';
+import { agentCheckId, isNodeInstance, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { recordOf } from './succession.ts';
 import type { DrainClient, DrainRequest } from './target.ts';

@@ -1,13 +1,13 @@
 /** A process can return from a restart with a new id. It is recognised by its address. */
 
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { machineOf, sharesAddress, siteOf } from '../../model/drains/addresses.ts';
-import { isGuarded } from '../../model/drains/guard.ts';
-import { apartFrom, serversOf, workersOf } from '../../model/drains/servers.ts';
-import { startOfCrashLoop } from '../../model/drains/short-failures.ts';
-import type { PastChange } from '../../model/history.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { machineOf, sharesAddress, siteOf } from '../../shared/model/drains/addresses.ts';
+import { isGuarded } from '../../shared/model/drains/guard.ts';
+import { apartFrom, serversOf, workersOf } from '../../shared/model/drains/servers.ts';
+import { startOfCrashLoop } from '../../shared/model/drains/short-failures.ts';
+import type { PastChange } from '../../shared/model/history.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import { type DrainClient, isTemporary } from './target.ts';
 
 /** Returns a removed instance as it was while it served. */

@@ -1,6 +1,6 @@
 /** This file is the program that `Watchdog` starts. Its argument is the marker of the command's processes. */
 
-import { keepDebuggerClosed } from '../../base/runtime/no-debugger.ts';
+import { keepDebuggerClosed } from '../../shared/base/runtime/no-debugger.ts';
 import { machineMs, maxGraceMs, ProcessTree } from './process-tree.ts';
 import type { Order } from './watchdog.ts';
 

@@ -1,13 +1,13 @@
 import { Option } from 'commander';
-import { withLongNames } from '../../model/environment-names.ts';
+import { withLongNames } from '../../shared/model/environment-names.ts';
 import {
   type FilterParameter,
   filterParameters,
   instanceFilters,
   serviceFilters,
-} from '../../model/queries/query-parameters.ts';
-import { nearestDatacenter } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+} from '../../shared/model/queries/query-parameters.ts';
+import { nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';
 import { collect, once, parsePair, withoutCommas } from './flag-values.ts';

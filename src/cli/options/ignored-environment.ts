@@ -1,4 +1,4 @@
-import type { Metadata } from '../../model/records.ts';
+import type { Metadata } from '../../shared/model/records.ts';
 
 /**
  * Returns a warning if `MANIFEST_ENVIRONMENT` is set, and an instance has no environment. Only clients read the variable.

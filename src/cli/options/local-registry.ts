@@ -1,12 +1,12 @@
 /** Finds the member or the host agent of this machine, for a command that was given no address. No request here has a token. */
 
-import { errorText } from '../../base/text/error-text.ts';
 import { introductionOf } from '../../client/calls/introduction.ts';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { needsClusterSecret, ownUrlOf } from '../../config/security.ts';
-import type { RegistryError } from '../../model/errors.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
 import type { InstalledFiles } from './installed-files.ts';
 import { needsToken } from './member-token.ts';
 

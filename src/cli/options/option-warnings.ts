@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { literalProblem } from '../../base/text/literal-text.ts';
+import { literalProblem } from '../../shared/base/text/literal-text.ts';
 
 /**
  * The values of these options are used literally, so a value that looks like unexpanded shell syntax gets a warning.

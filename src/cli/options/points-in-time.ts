@@ -1,5 +1,5 @@
 import { durationSecondsOf } from '../../config/duration.ts';
-import { isTime } from '../../model/queries/query-parameters.ts';
+import { isTime } from '../../shared/model/queries/query-parameters.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { localTime } from '../terminal/output.ts';
 

@@ -1,11 +1,11 @@
-import { mergePatch } from '../../base/merge-patch.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { parseJsonText } from '../../base/text/json-text.ts';
-import { decodeSavedText } from '../../base/text/saved-text.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { durationSecondsOf } from '../../config/duration.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
-import { checkTypes, isProbed } from '../../model/checks/checks.ts';
+import { mergePatch } from '../../shared/base/merge-patch.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { parseJsonText } from '../../shared/base/text/json-text.ts';
+import { decodeSavedText } from '../../shared/base/text/saved-text.ts';
+import { checkTypes, isProbed } from '../../shared/model/checks/checks.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';

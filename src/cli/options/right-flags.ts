@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { longName } from '../../model/environment-names.ts';
-import type { Rights } from '../../model/tokens.ts';
+import { longName } from '../../shared/model/environment-names.ts';
+import type { Rights } from '../../shared/model/tokens.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { collect } from './flag-values.ts';
 

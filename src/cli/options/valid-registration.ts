@@ -1,6 +1,6 @@
-import { completeTtl, defaultTtlPolicy, maxTtlSeconds } from '../../model/lease-times.ts';
-import type { Registration } from '../../model/records.ts';
-import { parseRegistration, parseRegistrationBody } from '../../model/validation/validation.ts';
+import { completeTtl, defaultTtlPolicy, maxTtlSeconds } from '../../shared/model/lease-times.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import { parseRegistration, parseRegistrationBody } from '../../shared/model/validation/validation.ts';
 
 const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: maxTtlSeconds };
 

@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { stableAddress } from '../../base/own-address.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
 import { gatherOptions } from '../../config/given-options.ts';
@@ -15,6 +13,8 @@ import { secretFileIn } from '../../config/secret-files.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import type { Admission, JoinRequest } from '../../server/inviter.ts';
 import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
+import { stableAddress } from '../../shared/base/own-address.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { redeem } from '../../transport/tls/invitations.ts';

@@ -1,4 +1,4 @@
-import { type HostProblem, hostProblem } from '../../base/own-address.ts';
+import { type HostProblem, hostProblem } from '../../shared/base/own-address.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 interface Hosts {

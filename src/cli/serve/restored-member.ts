@@ -1,7 +1,5 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { isLoopback } from '../../base/loopback.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions } from '../../config/given-options.ts';
 import { isInherited } from '../../config/inheritance.ts';
@@ -19,6 +17,8 @@ import { restoreFileIn } from '../../member/backup/restore-file.ts';
 import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { logFolder, snapshotFolder } from '../../storage/folders.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';

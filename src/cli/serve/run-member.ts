@@ -1,8 +1,6 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { DestinationStream, Logger } from 'pino';
-import { systemClock } from '../../base/runtime/system-facilities.ts';
-import { version } from '../../base/runtime/version.ts';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
@@ -14,6 +12,8 @@ import { createSecretFile } from '../../config/secret-writing.ts';
 import { needsClusterSecret } from '../../config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
+import { systemClock } from '../../shared/base/runtime/system-facilities.ts';
+import { version } from '../../shared/base/runtime/version.ts';
 import { isOpenToOthers, makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, usageError } from '../terminal/exit-codes.ts';

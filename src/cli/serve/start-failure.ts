@@ -1,4 +1,4 @@
-import { errorText } from '../../base/text/error-text.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import { DirectoryError } from '../../storage/make-directory.ts';
 import { StorageLockedError } from '../../storage/storage.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';

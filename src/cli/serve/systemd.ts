@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Logger } from 'pino';
-import { errorText } from '../../base/text/error-text.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 
 const run = promisify(execFile);
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { HealthReport } from '../../model/service.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import type { HealthReport } from '../../shared/model/service.ts';
 
 type Health = Pick<HealthReport, 'status' | 'leader' | 'reason'>;
 

@@ -1,7 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
-import { allNodes, nodeOfRecord } from '../../model/nodes/nodes.ts';
-import { type IdentityRecord, matchesPattern } from '../../model/tokens.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
+import { allNodes, nodeOfRecord } from '../../shared/model/nodes/nodes.ts';
+import { type IdentityRecord, matchesPattern } from '../../shared/model/tokens.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { GivenInvitation } from './given-invitation.ts';

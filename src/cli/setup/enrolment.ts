@@ -4,8 +4,8 @@ import { get } from 'node:https';
 import { Readable } from 'node:stream';
 import { hashOf, pinOf } from '../../api/access/secrets.ts';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
-import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../model/access/node-invitations.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitations.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 
 export { newToken as newHostToken } from '../../api/access/secrets.ts';

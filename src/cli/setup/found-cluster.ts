@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Invitation } from '../../api/api-options.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import { createSecretFile, writeSecretFile } from '../../config/secret-writing.ts';
-import type { InvitationList } from '../../model/access/invitations.ts';
+import type { InvitationList } from '../../shared/model/access/invitations.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { memberOptionsFrom } from '../options/member-flags.ts';
 import type { JoinFlags } from '../serve/invited-member.ts';

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { sourcesTowards } from '../../base/own-address.ts';
+import { sourcesTowards } from '../../shared/base/own-address.ts';
 import { summaryOf } from '../cluster/join-progress.ts';
 import { InvitedMember, type JoinFlags } from '../serve/invited-member.ts';
 import { judgeHosts } from '../serve/listening-hosts.ts';

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import { addressesOf } from '../../base/own-address.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { renderPeers } from '../../config/peers.ts';
+import { addressesOf } from '../../shared/base/own-address.ts';
 import { parseAddress } from '../../transport/address.ts';
 import { givenFlags, memberOptionsFrom } from '../options/member-flags.ts';
 import type { JoinFlags } from '../serve/invited-member.ts';

@@ -15,8 +15,8 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { errorText } from '../../base/text/error-text.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 const patienceMs = 120_000;

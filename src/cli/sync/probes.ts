@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import { errorText } from '../../base/text/error-text.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import type { SourceHolderEvent } from '../../sync/holder/source-holder.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 

@@ -1,6 +1,6 @@
-import { resultText } from '../../model/differences.ts';
-import { silenceText, silentNodeOf } from '../../model/nodes/node-problems.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { resultText } from '../../shared/model/differences.ts';
+import { silenceText, silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 
 type Checked = Pick<InstanceRecord, 'checks' | 'metadata'>;
 

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events';
-import { printableLines } from '../../base/text/printable.ts';
+import { printableLines } from '../../shared/base/text/printable.ts';
 
 /** A command does all input and output through this interface, so that tests can replace the streams of the process. */
 export interface CommandIo {

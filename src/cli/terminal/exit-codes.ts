@@ -1,8 +1,8 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { printable } from '../../base/text/printable.ts';
 import { isForeign, isUntrusted } from '../../client/calls/call-errors.ts';
-import type { RegistryError } from '../../model/errors.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
 import type { OriginFailure } from '../../sync/origin-error.ts';
 
 /** Scripts use these exit codes to find out why a command failed. */

@@ -1,5 +1,5 @@
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import { failingCallsOf, type Verdict, verdictIn } from '../../model/verdict.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import { failingCallsOf, type Verdict, verdictIn } from '../../shared/model/verdict.ts';
 import { paint, printable } from './output.ts';
 import { colourOfState, type Judged, stateText } from './verdicts.ts';
 

@@ -1,10 +1,10 @@
-import { type ClusterEvent, disturbances } from '../../model/causes/cluster-events.ts';
-import { readReason } from '../../model/causes/recorded-reasons.ts';
-import { commonDifferences } from '../../model/differences.ts';
-import { drainedNodeOf } from '../../model/drains/drained-node.ts';
-import type { PastChange } from '../../model/history.ts';
-import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
-import { localDatacenter } from '../../model/regions/datacenters.ts';
+import { type ClusterEvent, disturbances } from '../../shared/model/causes/cluster-events.ts';
+import { readReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { commonDifferences } from '../../shared/model/differences.ts';
+import { drainedNodeOf } from '../../shared/model/drains/drained-node.ts';
+import type { PastChange } from '../../shared/model/history.ts';
+import { agentCheckId, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
 import { checkReason } from './checks.ts';
 import { type CommandIo, widthOf } from './command-io.ts';
 import { type Column, localTime, renderTable } from './output.ts';

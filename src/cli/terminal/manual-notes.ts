@@ -1,4 +1,4 @@
-import { whereToRead } from '../../base/runtime/installed-manual.ts';
+import { whereToRead } from '../../shared/base/runtime/installed-manual.ts';
 import type { CommandIo } from './command-io.ts';
 
 /**

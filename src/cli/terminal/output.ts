@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { printable } from '../../base/text/printable.ts';
+import { printable } from '../../shared/base/text/printable.ts';
 
 export { printable };
 

@@ -1,9 +1,15 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
-import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model/nodes/node-problems.ts';
-import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
-import { troubleClauses } from '../../model/trouble.ts';
-import { type DrainedInstance, namedEnvironmentOf, namesEnvironment, servingOf, usualOf } from '../../model/verdict.ts';
+import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
+import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
+import { troubleClauses } from '../../shared/model/trouble.ts';
+import {
+  type DrainedInstance,
+  namedEnvironmentOf,
+  namesEnvironment,
+  servingOf,
+  usualOf,
+} from '../../shared/model/verdict.ts';
 import { type Column, paint, printable, renderDuration, renderTable, withLocalTimes } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 

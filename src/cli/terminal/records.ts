@@ -1,10 +1,10 @@
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { minUpOf } from '../../model/drains/guard.ts';
-import { isFurther } from '../../model/environment-names.ts';
-import { defaultWeight } from '../../model/maintenance.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { localDatacenter } from '../../model/regions/datacenters.ts';
+import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { minUpOf } from '../../shared/model/drains/guard.ts';
+import { isFurther } from '../../shared/model/environment-names.ts';
+import { defaultWeight } from '../../shared/model/maintenance.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
 import { checkProblem } from './checks.ts';
 import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
 

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { isatty } from 'node:tty';
-import { printableLines } from '../../base/text/printable.ts';
+import { printableLines } from '../../shared/base/text/printable.ts';
 
 const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 

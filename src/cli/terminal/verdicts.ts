@@ -1,10 +1,10 @@
-/** Shows verdicts in the terminal, with the words of `model/verdict.ts`. */
+/** Shows verdicts in the terminal, with the words of `shared/model/verdict.ts`. */
 
-import { unservedText } from '../../model/advice/unserved.ts';
-import { distinctFacts } from '../../model/causes/service-facts.ts';
-import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
-import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
-import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
+import { unservedText } from '../../shared/model/advice/unserved.ts';
+import { distinctFacts } from '../../shared/model/causes/service-facts.ts';
+import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
+import { type CountedService, failedNodesText } from '../../shared/model/nodes/failed-nodes.ts';
+import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import {
   countClause,
   countText,
@@ -15,7 +15,7 @@ import {
   verdictIn,
   verdictsOf,
   verdictText,
-} from '../../model/verdict.ts';
+} from '../../shared/model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 

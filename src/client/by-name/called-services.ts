@@ -1,9 +1,9 @@
 /** Gives a caller the instances and the balancers of its services. All callers of one client share them. */
 
-import { memoize } from '../../base/memoize.ts';
-import { RecentMap } from '../../base/recent-map.ts';
-import type { Environment, InstanceRecord } from '../../model/records.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import { queryCopy } from '../calls/arguments.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';

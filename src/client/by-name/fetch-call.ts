@@ -1,6 +1,6 @@
 /** Sends the attempts of one call with `fetch`. */
 
-import { refusalHeader, refusalStatus } from '../../model/served-as.ts';
+import { refusalHeader, refusalStatus } from '../../shared/model/served-as.ts';
 import type { Target } from './balancer.ts';
 import { BalancedCall } from './call.ts';
 import type { CalledService } from './called-services.ts';

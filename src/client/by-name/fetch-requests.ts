@@ -1,6 +1,6 @@
 /** Translates the arguments and the errors of `fetch` into the terms of `Call`. */
 
-import { serviceHeader } from '../../model/served-as.ts';
+import { serviceHeader } from '../../shared/model/served-as.ts';
 import type { RequestFacts } from './call.ts';
 import type { Outcome } from './outcomes.ts';
 import { shortageOf } from './shortages.ts';

@@ -1,4 +1,4 @@
-import type { CallerShortage, CallFailure } from '../../model/causes/call-reports.ts';
+import type { CallerShortage, CallFailure } from '../../shared/model/causes/call-reports.ts';
 
 /**
  * How an attempt has ended. A number is the status of the instance's response. Otherwise:

@@ -12,8 +12,8 @@ import {
   maxReportedInstances,
   minFailures,
   reportEveryMs,
-} from '../../model/causes/call-reports.ts';
-import { RegistryError } from '../../model/errors.ts';
+} from '../../shared/model/causes/call-reports.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { AttemptListener, Balancer, Target } from './balancer.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';

@@ -3,7 +3,7 @@
  * pass it on. So the instance is remembered beside the URL, in case the program follows the redirect itself.
  */
 
-import { RecentMap } from '../../base/recent-map.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { Balancer } from './balancer.ts';
 
 /** Many redirects lead to a page that all instances have, so a URL must not stay with one instance for ever. */

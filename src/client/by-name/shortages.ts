@@ -1,6 +1,6 @@
 /** Tells from an error of Node.js whether the caller itself lacks something, which is no fault of the called instance. */
 
-import type { CallerShortage } from '../../model/causes/call-reports.ts';
+import type { CallerShortage } from '../../shared/model/causes/call-reports.ts';
 
 const shortagesByCode: ReadonlyMap<unknown, CallerShortage> = new Map([
   ['EMFILE', 'descriptors'],

@@ -1,11 +1,11 @@
-import type { WhyQuery } from '../../model/causes/explanation.ts';
-import { isShortReason, maxReasonCharacters } from '../../model/causes/reasons.ts';
-import { maxMinUp } from '../../model/drains/guard.ts';
-import { withLongNames } from '../../model/environment-names.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
-import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
-import type { HeartbeatTarget } from '../../model/records.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+import type { WhyQuery } from '../../shared/model/causes/explanation.ts';
+import { isShortReason, maxReasonCharacters } from '../../shared/model/causes/reasons.ts';
+import { maxMinUp } from '../../shared/model/drains/guard.ts';
+import { withLongNames } from '../../shared/model/environment-names.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import { checkFilters, isTime } from '../../shared/model/queries/query-parameters.ts';
+import type { HeartbeatTarget } from '../../shared/model/records.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 

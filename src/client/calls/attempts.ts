@@ -1,5 +1,5 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { CallOptions, ServedOptions } from '../../model/service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { atLeast, checkOptionNames } from './arguments.ts';
 import {
   asRegistryError,

@@ -1,6 +1,6 @@
 /** This file warns about the certificates and CAs that a process has read (docs/monitoring.md#expiry). */
 
-import { expiringCertificate, type Validity } from '../../model/advice/expiry.ts';
+import { expiringCertificate, type Validity } from '../../shared/model/advice/expiry.ts';
 
 /** A warning is repeated after this time, so that it is also in the recent part of the log. */
 export const warnEveryMs = 86_400_000;

@@ -3,9 +3,9 @@
  * caller meant. These functions refuse such input before it is sent. The registry validates the rest.
  */
 
-import { withLongNames } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClaimKey, ClaimRequest, ClaimWait, LocksQuery, Revocation } from '../../model/locks/locks.ts';
+import { withLongNames } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, LocksQuery, Revocation } from '../../shared/model/locks/locks.ts';
 import { checkText } from './arguments.ts';
 
 type Field = keyof (ClaimRequest & ClaimWait & LocksQuery & Revocation);

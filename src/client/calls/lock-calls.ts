@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type {
   ClaimRecord,
   ClaimWait,
@@ -6,8 +6,8 @@ import type {
   LockService,
   LocksPage,
   LocksQuery,
-} from '../../model/locks/locks.ts';
-import type { CallOptions, ReadOptions, ReadResponse } from '../../model/service.ts';
+} from '../../shared/model/locks/locks.ts';
+import type { CallOptions, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
 import { newIdempotencyKey } from './arguments.ts';
 import { type Attempts, type Rules, read, shareOfWait } from './attempts.ts';
 import { isMembersNotFound } from './call-errors.ts';

@@ -1,5 +1,5 @@
-import type { LockService } from '../../model/locks/locks.ts';
-import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
+import type { LockService } from '../../shared/model/locks/locks.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type {
   CallOptions,
   ClusterService,
@@ -7,8 +7,8 @@ import type {
   MemberStatus,
   RegistryService,
   ServedOptions,
-} from '../../model/service.ts';
-import type { SourceService } from '../../model/sources/sources.ts';
+} from '../../shared/model/service.ts';
+import type { SourceService } from '../../shared/model/sources/sources.ts';
 
 /**
  * One member of the registry over one protocol. Each call is a single attempt within `timeoutMs`; `RegistryCalls` repeats

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { ReadResponse } from '../../model/service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ReadResponse } from '../../shared/model/service.ts';
 
 /**
  * Yields the response for each page of a list.

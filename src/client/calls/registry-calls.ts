@@ -1,15 +1,15 @@
-import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
-import { withLongNames } from '../../model/environment-names.ts';
-import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
-import type { ExpectationResult } from '../../model/expectation.ts';
-import type { FigureHistory } from '../../model/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { LockService } from '../../model/locks/locks.ts';
-import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
-import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import { checkFilters } from '../../model/queries/query-parameters.ts';
+import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
+import { withLongNames } from '../../shared/model/environment-names.ts';
+import { type ErrorProblem, RegistryError } from '../../shared/model/errors.ts';
+import type { ExpectationResult } from '../../shared/model/expectation.ts';
+import type { FigureHistory } from '../../shared/model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import type { LockService } from '../../shared/model/locks/locks.ts';
+import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../shared/model/overview.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import { checkFilters } from '../../shared/model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -21,7 +21,7 @@ import type {
   RegistrationResult,
   ResignationResult,
   WatchEvent,
-} from '../../model/records.ts';
+} from '../../shared/model/records.ts';
 import type {
   CallOptions,
   CapabilityQuery,
@@ -39,8 +39,8 @@ import type {
   ReadResponse,
   RegistryService,
   StatusOptions,
-} from '../../model/service.ts';
-import type { SourceService } from '../../model/sources/sources.ts';
+} from '../../shared/model/service.ts';
+import type { SourceService } from '../../shared/model/sources/sources.ts';
 import {
   checkGuard,
   checkInstance,

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { CallOptions, ReadOptions, ReadResponse } from '../../model/service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { CallOptions, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
 import {
   countItems,
   type OpenSourceResult,
@@ -7,7 +7,7 @@ import {
   type SourceChangeResult,
   type SourceRecord,
   type SourceService,
-} from '../../model/sources/sources.ts';
+} from '../../shared/model/sources/sources.ts';
 import { checkLeaseId, checkText } from './arguments.ts';
 import { type Attempts, type Rules, read } from './attempts.ts';
 import { isMembersNotFound, isUnknown } from './call-errors.ts';

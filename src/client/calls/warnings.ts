@@ -1,6 +1,6 @@
-import { RecentMap } from '../../base/recent-map.ts';
-import { printable, printableLines } from '../../base/text/printable.ts';
-import type { RegistrationBody, RegistrationResult } from '../../model/records.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { printable, printableLines } from '../../shared/base/text/printable.ts';
+import type { RegistrationBody, RegistrationResult } from '../../shared/model/records.ts';
 
 /** The texts that were logged last. Their number is limited, because they name services, and names can keep changing. */
 const reported = new RecentMap<string, true>(2_000);

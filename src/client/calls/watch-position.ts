@@ -1,7 +1,7 @@
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import type { ClusterWatchEvent } from '../../model/records.ts';
-import type { ClusterWatchQuery } from '../../model/service.ts';
+import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import type { ClusterWatchEvent } from '../../shared/model/records.ts';
+import type { ClusterWatchQuery } from '../../shared/model/service.ts';
 
 /**
  * Tracks how far a watch has got, so that another member can continue it without a gap or a repeated event.

@@ -7,10 +7,10 @@ import {
   isLastResortAfter,
   isSilentAfter,
   standInOf,
-} from '../../model/client-partition.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
-import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
-import { isServing, isTakenAsUp } from '../../model/traffic.ts';
+} from '../../shared/model/client-partition.ts';
+import { environmentOf } from '../../shared/model/drains/guard.ts';
+import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../shared/model/records.ts';
+import { isServing, isTakenAsUp } from '../../shared/model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { InstanceTable } from './instance-table.ts';
 

@@ -1,4 +1,4 @@
-import type { CopyAge, InstanceRecord } from '../../model/records.ts';
+import type { CopyAge, InstanceRecord } from '../../shared/model/records.ts';
 
 /** Remembers when the copy of each peer region was last known to equal that region, on the client's clock. */
 export class CopyTimes {

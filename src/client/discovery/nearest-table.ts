@@ -1,6 +1,6 @@
-import type { InstanceRecord } from '../../model/records.ts';
-import { nearestRecords, preferenceOf } from '../../model/regions/nearest.ts';
-import { conditionOfRecord } from '../../model/traffic.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { nearestRecords, preferenceOf } from '../../shared/model/regions/nearest.ts';
+import { conditionOfRecord } from '../../shared/model/traffic.ts';
 import type { RecordChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 

@@ -1,16 +1,21 @@
 /**
- * Limits a client to the instances that its environment reaches (`model/selector/reach.ts`). The client applies that rule
+ * Limits a client to the instances that its environment reaches (`shared/model/selector/reach.ts`). The client applies that rule
  * itself, so the rule also holds with members of older releases.
  *
  * With `datacenter: 'nearest'`, the client searches all regions for its environment before it falls back.
  */
 
-import { environmentProblem, isFurther, isPreview, parseEnvironment } from '../../model/environment-names.ts';
-import { invalidParameter } from '../../model/errors.ts';
-import { electionOf } from '../../model/locks/election-groups.ts';
-import type { Environment, InstanceRecord } from '../../model/records.ts';
-import { allDatacenters, datacenterOf, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+import { environmentProblem, isFurther, isPreview, parseEnvironment } from '../../shared/model/environment-names.ts';
+import { invalidParameter } from '../../shared/model/errors.ts';
+import { electionOf } from '../../shared/model/locks/election-groups.ts';
+import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
+import {
+  allDatacenters,
+  datacenterOf,
+  nearestDatacenter,
+  regionsPhraseOf,
+} from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 
 /**
  * @param setting the name of the option or variable, for the error

@@ -1,9 +1,9 @@
-import { memoize } from '../../base/memoize.ts';
-import { RecentMap } from '../../base/recent-map.ts';
-import { meantByName } from '../../model/consul/spellings.ts';
-import { defaultWeight } from '../../model/maintenance.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { chosenRecords } from '../../model/traffic.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { meantByName } from '../../shared/model/consul/spellings.ts';
+import { defaultWeight } from '../../shared/model/maintenance.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { chosenRecords } from '../../shared/model/traffic.ts';
 
 /** A rotation remembers at most this many services. A service that it has forgotten begins again at a random instance. */
 const maxServices = 10_000;
@@ -29,7 +29,7 @@ export class Rotation {
   }
 
   /**
-   * Returns the next of the instances that may get traffic. The table in `model/traffic.ts` decides which instances
+   * Returns the next of the instances that may get traffic. The table in `shared/model/traffic.ts` decides which instances
    * may. If several services of Consul's API share the name, only the one that the name means counts.
    * @param instances the instances of one service
    * @returns `null` if there is no such instance

@@ -1,8 +1,8 @@
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { GroupedWatchQuery } from '../../model/queries/grouped-watch.ts';
-import { rejectFilters } from '../../model/queries/query-parameters.ts';
-import type { Environment, InstanceRecord, WatchEvent } from '../../model/records.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
+import { rejectFilters } from '../../shared/model/queries/query-parameters.ts';
+import type { Environment, InstanceRecord, WatchEvent } from '../../shared/model/records.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';

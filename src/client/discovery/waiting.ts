@@ -1,10 +1,10 @@
-import { clashText } from '../../model/consul/spellings.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
-import { checkFilters, rejectFilters } from '../../model/queries/query-parameters.ts';
-import type { Environment, InstanceRecord, Status } from '../../model/records.ts';
-import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
-import { nameQuestion } from '../../model/validation/meant-name.ts';
+import { clashText } from '../../shared/model/consul/spellings.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import { checkFilters, rejectFilters } from '../../shared/model/queries/query-parameters.ts';
+import type { Environment, InstanceRecord, Status } from '../../shared/model/records.ts';
+import type { InstanceFilter, ReadOptions } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { nameQuestion } from '../../shared/model/validation/meant-name.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { Ending } from '../calls/ending.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';

@@ -9,15 +9,20 @@ import {
   type MethodDefinition,
 } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
-import { trusting } from '../../base/trust.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import type { CallOptions, ServedOptions } from '../../model/service.ts';
-import { locksServiceName } from '../../wire/locks.ts';
-import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
-import { schema } from '../../wire/schema.ts';
-import { sourcesServiceName } from '../../wire/sources.ts';
-import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
+import { trusting } from '../../shared/base/trust.ts';
+import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
+import {
+  clusterServiceName,
+  gatewayServiceName,
+  registryServiceName,
+  serviceOf,
+} from '../../shared/grpc-messages/protocol.ts';
+import { schema } from '../../shared/grpc-messages/schema.ts';
+import { sourcesServiceName } from '../../shared/grpc-messages/sources.ts';
+import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../shared/grpc-messages/watch-messages.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { maxTimerMs, systemFacilities } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';

@@ -1,7 +1,7 @@
 /** The client of the first release, with the names of its types. */
 
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import { cursorAfter } from '../../model/queries/cursor.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import { cursorAfter } from '../../shared/model/queries/cursor.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -11,7 +11,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
   WatchEvent,
-} from '../../model/records.ts';
+} from '../../shared/model/records.ts';
 import type {
   CallOptions,
   ClusterStatus,
@@ -25,7 +25,7 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../model/service.ts';
+} from '../../shared/model/service.ts';
 import type { FollowOptions, ServiceView } from '../discovery/service-view.ts';
 import { DependenciesNotReadyError, type Resolved, type WaitOptions } from '../discovery/waiting.ts';
 import { ManifestClient } from '../manifest-client.ts';
@@ -43,7 +43,7 @@ export type {
   RegistryService,
   StatusOptions,
   WatchOptions,
-} from '../../model/service.ts';
+} from '../../shared/model/service.ts';
 
 /** @deprecated `ManifestClient` takes the addresses as its first argument, and `CallSettings` as the second one. */
 export interface GrpcClientOptions {

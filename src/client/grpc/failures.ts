@@ -1,7 +1,7 @@
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
-import { datesAdvice } from '../../base/trust.ts';
-import { type ErrorCode, RegistryError } from '../../model/errors.ts';
-import { fromTrailer } from '../../wire/error-detail.ts';
+import { datesAdvice } from '../../shared/base/trust.ts';
+import { fromTrailer } from '../../shared/grpc-messages/error-detail.ts';
+import { type ErrorCode, RegistryError } from '../../shared/model/errors.ts';
 
 const codeOfStatus: Readonly<Partial<Record<grpcStatus, ErrorCode>>> = {
   [grpcStatus.INVALID_ARGUMENT]: 'validation_error',

@@ -1,26 +1,22 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { ClaimWait } from '../../model/locks/locks.ts';
-import { HealthyFirst } from '../../model/maintenance.ts';
-import { checkFilters, checkOnlyFilters, maxLimit } from '../../model/queries/query-parameters.ts';
-import type { InstanceRecord, RegistrationResult } from '../../model/records.ts';
-import { localDatacenter, nearestDatacenter } from '../../model/regions/datacenters.ts';
-import type { InstanceFilter, ReadOptions, ReadResponse } from '../../model/service.ts';
-import type { SourceChange, SourceChangeResult } from '../../model/sources/sources.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
 import {
   fromFiguresResponse,
   fromHealthResponse,
   fromStatusResponse,
   type WatchersResponse,
-} from '../../wire/cluster-messages.ts';
-import { fromGetHistoryResponse, type SearchResponse, toGetHistoryRequest } from '../../wire/history-messages.ts';
+} from '../../shared/grpc-messages/cluster-messages.ts';
+import {
+  fromGetHistoryResponse,
+  type SearchResponse,
+  toGetHistoryRequest,
+} from '../../shared/grpc-messages/history-messages.ts';
 import {
   type ClaimResponse,
   fromListLocksResponse,
   type RevokeLockResponse,
   toAwaitClaimRequest,
   toListLocksRequest,
-} from '../../wire/locks.ts';
+} from '../../shared/grpc-messages/locks.ts';
 import {
   fromGetCatalogResponse,
   fromGetDependenciesResponse,
@@ -31,10 +27,22 @@ import {
   toListServicesRequest,
   toQueryRequest,
   toReadRequest,
-} from '../../wire/query-messages.ts';
-import { fromListSourcesResponse, fromOpenSourceResponse, toListSourcesRequest } from '../../wire/sources.ts';
-import { toWatchRequest } from '../../wire/watch-messages.ts';
-import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
+} from '../../shared/grpc-messages/query-messages.ts';
+import {
+  fromListSourcesResponse,
+  fromOpenSourceResponse,
+  toListSourcesRequest,
+} from '../../shared/grpc-messages/sources.ts';
+import { toWatchRequest } from '../../shared/grpc-messages/watch-messages.ts';
+import { fromWhyResponse, toWhyRequest } from '../../shared/grpc-messages/why-messages.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { ClaimWait } from '../../shared/model/locks/locks.ts';
+import { HealthyFirst } from '../../shared/model/maintenance.ts';
+import { checkFilters, checkOnlyFilters, maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import type { InstanceRecord, RegistrationResult } from '../../shared/model/records.ts';
+import { localDatacenter, nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
+import type { SourceChange, SourceChangeResult } from '../../shared/model/sources/sources.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
 import type { ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError } from '../older-errors.ts';

@@ -4,8 +4,8 @@
  * the member for its schema (`member-schema.ts`). A field that is added to the protobuf files needs no change here.
  */
 import protobuf from 'protobufjs';
-import { memoize } from '../../base/memoize.ts';
-import { invalidField, type RegistryError } from '../../model/errors.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { invalidField, type RegistryError } from '../../shared/model/errors.ts';
 
 /**
  * The number of fields that each message of a request has in the oldest release that serves the request. Every member

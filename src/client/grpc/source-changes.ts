@@ -1,5 +1,5 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { SourceChange, SourceChangeResult, SourceInstance } from '../../model/sources/sources.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { SourceChange, SourceChangeResult, SourceInstance } from '../../shared/model/sources/sources.ts';
 import { checkMaintenance, checkRegistration } from './registration.ts';
 
 const statuses: readonly unknown[] = [undefined, 'up', 'unhealthy', 'unknown'];

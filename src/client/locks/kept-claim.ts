@@ -1,5 +1,5 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { ClaimKey, ClaimRecord, ClaimRequest } from '../../model/locks/locks.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClaimKey, ClaimRecord, ClaimRequest } from '../../shared/model/locks/locks.ts';
 import { newIdempotencyKey } from '../calls/arguments.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';

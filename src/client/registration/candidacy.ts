@@ -1,5 +1,5 @@
-import { invalidParameter } from '../../model/errors.ts';
-import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../model/records.ts';
+import { invalidParameter } from '../../shared/model/errors.ts';
+import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../shared/model/records.ts';
 import { isLost, isMismatch } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';

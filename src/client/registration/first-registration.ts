@@ -1,5 +1,5 @@
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { RegistrationBody } from '../../model/records.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { RegistrationBody } from '../../shared/model/records.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
 import { isUnknown, throwUnlessGone } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';

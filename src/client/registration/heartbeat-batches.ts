@@ -1,5 +1,5 @@
-import { isErrorCode, RegistryError } from '../../model/errors.ts';
-import type { HeartbeatFailure, HeartbeatTarget } from '../../model/records.ts';
+import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import type { HeartbeatFailure, HeartbeatTarget } from '../../shared/model/records.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 
 /** The size of a batch stays well below the 5,000 heartbeats that members accept in one request. */

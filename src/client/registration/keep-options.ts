@@ -1,7 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { RegistrationResult } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistrationResult } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import { warn } from '../calls/warnings.ts';
 
 /** After this many failures in a row, the instance may soon be unhealthy. */

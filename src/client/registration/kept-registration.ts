@@ -1,6 +1,6 @@
-import { asReason } from '../../model/causes/reasons.ts';
-import { serverKey } from '../../model/drains/servers.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { asReason } from '../../shared/model/causes/reasons.ts';
+import { serverKey } from '../../shared/model/drains/servers.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type {
   Deregistration,
   DeregistrationResult,
@@ -9,8 +9,8 @@ import type {
   InstanceUpdate,
   RegistrationBody,
   RegistrationResult,
-} from '../../model/records.ts';
-import type { CallOptions } from '../../model/service.ts';
+} from '../../shared/model/records.ts';
+import type { CallOptions } from '../../shared/model/service.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
 import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
 import { onAbort } from '../calls/ending.ts';

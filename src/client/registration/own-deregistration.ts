@@ -1,6 +1,6 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { DeregistrationResult, RegistrationBody } from '../../model/records.ts';
-import type { CallOptions } from '../../model/service.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { DeregistrationResult, RegistrationBody } from '../../shared/model/records.ts';
+import type { CallOptions } from '../../shared/model/service.ts';
 import { minAttemptMs } from '../calls/attempts.ts';
 import { isWorthAnother, throwUnlessGone } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';

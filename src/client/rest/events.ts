@@ -1,7 +1,7 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
-import { isErrorCode, RegistryError } from '../../model/errors.ts';
-import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import type { InstanceRecord, WatchedRecord } from '../../shared/model/records.ts';
 import { partsOf } from './requests.ts';
 
 /** This limit protects against a foreign server. The registry's events are much shorter. */

@@ -1,5 +1,5 @@
 import type { Agent } from 'node:https';
-import { trusting } from '../../base/trust.ts';
+import { trusting } from '../../shared/base/trust.ts';
 
 /** Members close an idle connection after 65 s, so the client closes it a little earlier. */
 const idleMs = 60_000;

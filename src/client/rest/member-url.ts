@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../model/service.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 import { Ending } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { request } from './requests.ts';

@@ -1,6 +1,6 @@
-import { allEnvironments } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { InstanceFilter } from '../../model/service.ts';
+import { allEnvironments } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import { isWrongQuery } from '../calls/call-errors.ts';
 
 /**

@@ -1,11 +1,11 @@
-import { isLoopback } from '../../base/loopback.ts';
-import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { Expectation } from '../../model/expectation.ts';
-import type { HistoryQuery } from '../../model/history.ts';
-import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
-import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import { parametersOf } from '../../model/queries/query-parameters.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import type { NodeMaintenanceUpdate } from '../../shared/model/drains/node-drains.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { Expectation } from '../../shared/model/expectation.ts';
+import type { HistoryQuery } from '../../shared/model/history.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../shared/model/locks/locks.ts';
+import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
 import type {
   Deregistration,
   InstanceRecord,
@@ -14,7 +14,7 @@ import type {
   MaintenanceUpdate,
   RegistrationResult,
   Resignation,
-} from '../../model/records.ts';
+} from '../../shared/model/records.ts';
 import type {
   CallOptions,
   ClusterWatchQuery,
@@ -22,8 +22,8 @@ import type {
   ReadOptions,
   ReadResponse,
   ServiceSummary,
-} from '../../model/service.ts';
-import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../model/sources/sources.ts';
+} from '../../shared/model/service.ts';
+import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../shared/model/sources/sources.ts';
 import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { parseEvents } from './events.ts';

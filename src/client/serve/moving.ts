@@ -1,8 +1,8 @@
 /** Keeps a registration at an address that its machine has. `moving.py` has the same rule for Python. */
 
-import { isLoopback } from '../../base/loopback.ts';
-import { interfaceAddresses } from '../../base/own-address.ts';
-import { endpointText } from '../../model/endpoints.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { interfaceAddresses } from '../../shared/base/own-address.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
 import { warn } from '../calls/warnings.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
 

@@ -1,6 +1,6 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { bestSource, sourcesTowards } from '../../base/own-address.ts';
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 

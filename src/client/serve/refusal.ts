@@ -1,9 +1,9 @@
-/** Refuses the requests that are meant for another service or environment. `model/served-as.ts` has the protocol. */
+/** Refuses the requests that are meant for another service or environment. `shared/model/served-as.ts` has the protocol. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { markOf, refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../model/served-as.ts';
+import { markOf, refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../shared/model/served-as.ts';
 
 /** A caller has this time to read the refusal of an upgrade and to close its connection. */
 const lingerMs = 5_000;

@@ -1,10 +1,10 @@
 import type { Cluster } from 'node:cluster';
-import { serverKey } from '../../model/drains/servers.ts';
-import { endpointText } from '../../model/endpoints.ts';
-import { longName } from '../../model/environment-names.ts';
-import { invalidParameter, RegistryError } from '../../model/errors.ts';
-import type { Environment, RegistrationBody } from '../../model/records.ts';
-import { servedAs, servedAsKey } from '../../model/served-as.ts';
+import { serverKey } from '../../shared/model/drains/servers.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
+import { longName } from '../../shared/model/environment-names.ts';
+import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import type { Environment, RegistrationBody } from '../../shared/model/records.ts';
+import { servedAs, servedAsKey } from '../../shared/model/served-as.ts';
 import { atLeast, checkObject } from '../calls/arguments.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warnFirst } from '../calls/warnings.ts';

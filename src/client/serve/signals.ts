@@ -1,6 +1,6 @@
 /** Stops all services of the process at SIGTERM or SIGINT, and then lets the process end. */
 
-import { errorText } from '../../base/text/error-text.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import { warn } from '../calls/warnings.ts';
 
 const signals = ['SIGTERM', 'SIGINT'] as const;

@@ -5,7 +5,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { memoize } from '../../base/memoize.ts';
+import { memoize } from '../../shared/base/memoize.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { refuse, takeMark } from './refusal.ts';
 import type { NodeServer } from './servers.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { isLoopback } from '../../base/loopback.ts';
-import { environmentProblem, isEnvironmentPattern, longName } from '../../model/environment-names.ts';
-import { nodeNames } from '../../model/nodes/nodes.ts';
-import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../model/validation/token-request.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { environmentProblem, isEnvironmentPattern, longName } from '../../shared/model/environment-names.ts';
+import { nodeNames } from '../../shared/model/nodes/nodes.ts';
+import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../shared/model/validation/token-request.ts';
 import {
   type ClaimPattern,
   conditionsOf,

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
-import { processBudget } from '../../base/runtime/memory-budget.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import { freeBytesIn } from '../../storage/free-space.ts';
 import { type Database, syncLogs } from './archive-pages.ts';
 

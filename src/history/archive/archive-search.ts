@@ -1,7 +1,7 @@
-import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { Requester, Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
 import { IndexSearch } from '../event-index.ts';
 import { defaultHistoryLimit, describingChanges, instanceFilterOf, wantedBy } from '../past-changes.ts';
 import { maxPageBytes, memoryOfEvents } from './archive-pages.ts';

@@ -3,9 +3,6 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { processScheduler, type Scheduler } from '../../base/runtime/scheduler.ts';
-import { inOneGo } from '../../base/slices.ts';
-import { firstIndexAfterBackup, indexOfRevision } from '../../model/consul/indexes.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
 import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
@@ -16,6 +13,9 @@ import {
   type SnapshotHeader,
   withHeader,
 } from '../../registry/snapshot.ts';
+import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import { inOneGo } from '../../shared/base/slices.ts';
+import { firstIndexAfterBackup, indexOfRevision } from '../../shared/model/consul/indexes.ts';
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';

@@ -1,8 +1,8 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import type { Clock } from '../../base/clock.ts';
-import { RegistryError } from '../../model/errors.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { makeDirectory } from '../../storage/make-directory.ts';
 import { saveBackup } from './backup-files.ts';
 import { BackupRoom, type DataDisk, NoRoomError } from './backup-room.ts';

@@ -1,8 +1,8 @@
-import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { encodeCapture } from '../../registry/snapshot.ts';
+import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { encodeSnapshotFile, type SnapshotOrigin } from '../../storage/snapshot-file.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { RestoreOptions } from '../context/settings.ts';

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../base/clock.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { membersService } from '../../model/members-service.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Membership } from '../../raft/types.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { membersService } from '../../shared/model/members-service.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { LocalRegistry } from '../service/local-registry.ts';
 

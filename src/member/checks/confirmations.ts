@@ -1,5 +1,5 @@
-import { asOutput, type CheckResult, checkStatuses } from '../../model/checks/checks.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { asOutput, type CheckResult, checkStatuses } from '../../shared/model/checks/checks.ts';
 import type { ChecksConfirmed, ConfirmChecks } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
 

@@ -1,6 +1,6 @@
-import { asOutput, type CheckResult, isProbed, type ProbeResult } from '../../model/checks/checks.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { asOutput, type CheckResult, isProbed, type ProbeResult } from '../../shared/model/checks/checks.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { type CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';

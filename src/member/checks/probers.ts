@@ -1,7 +1,7 @@
-import { isLoopback } from '../../base/loopback.ts';
-import type { CheckOrigin } from '../../model/checks/checks.ts';
-import { endpointOf } from '../../model/endpoints.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import type { CheckOrigin } from '../../shared/model/checks/checks.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
 
 /** A member that is up to date, by its own report. */
 export interface WorkingMember {

@@ -1,9 +1,15 @@
-import { type FoundKey, foundKeys, type McpFindings } from '../../model/checks/mcp-findings.ts';
-import { jsonBytesOf, maxBytesWithTools, positionOfMcp, startOf, toolsWithin } from '../../model/checks/mcp-tools.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { InstanceUpdate, Metadata, Registration } from '../../model/records.ts';
-import { written } from '../../model/stored/logged-registration.ts';
-import { toolsIn } from '../../search/listed-tools.ts';
+import { type FoundKey, foundKeys, type McpFindings } from '../../shared/model/checks/mcp-findings.ts';
+import {
+  jsonBytesOf,
+  maxBytesWithTools,
+  positionOfMcp,
+  startOf,
+  toolsWithin,
+} from '../../shared/model/checks/mcp-tools.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { InstanceUpdate, Metadata, Registration } from '../../shared/model/records.ts';
+import { written } from '../../shared/model/stored/logged-registration.ts';
+import { toolsIn } from '../../shared/search/listed-tools.ts';
 
 /** The pause after an update has failed, for example because of a quota. */
 const retryMs = 60_000;

@@ -1,6 +1,6 @@
 /** Connects the `ReportGuard` with the log and the metrics of a member. */
 
-import type { ReportGuard } from '../../base/report-guard.ts';
+import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { MemberFacilities } from './facilities.ts';
 import type { MemberMetrics } from './member-metrics.ts';
 

@@ -1,4 +1,4 @@
-import type { GuardedPart } from '../../base/report-guard.ts';
+import type { GuardedPart } from '../../shared/base/report-guard.ts';
 
 /**
  * Counters and histograms that a member updates when something happens. Values that can be read at any time are gauges

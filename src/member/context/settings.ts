@@ -1,8 +1,8 @@
 import type { HistoryLimits } from '../../history/history.ts';
-import type { TtlPolicy } from '../../model/lease-times.ts';
-import type { MemberRole } from '../../model/member-role.ts';
-import type { Environment } from '../../model/records.ts';
 import type { NodeId } from '../../raft/types.ts';
+import type { TtlPolicy } from '../../shared/model/lease-times.ts';
+import type { MemberRole } from '../../shared/model/member-role.ts';
+import type { Environment } from '../../shared/model/records.ts';
 
 export interface WatchLimits extends HistoryLimits {
   /** See `WatchHub.queuedEvents`. */

@@ -1,8 +1,8 @@
-import type { DelayedLease } from '../../model/gateway.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import { slackMs } from '../../model/leases/heartbeat-delays.ts';
 import { positionOfTtl } from '../../registry/check-states.ts';
 import { deadline } from '../../registry/leases.ts';
+import type { DelayedLease } from '../../shared/model/gateway.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { slackMs } from '../../shared/model/leases/heartbeat-delays.ts';
 
 const minWaitMs = 250;
 

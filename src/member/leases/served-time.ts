@@ -1,5 +1,5 @@
-import { type LeaseProgress, roundMs } from '../../base/runtime/backlog.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { type LeaseProgress, roundMs } from '../../shared/base/runtime/backlog.ts';
 import type { MemberSettings } from '../context/settings.ts';
 
 interface Account extends LeaseProgress {

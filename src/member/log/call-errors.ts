@@ -1,4 +1,4 @@
-import { isErrorCode, RegistryError } from '../../model/errors.ts';
+import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
 import type { ForwardedError } from '../../transport/transport.ts';
 
 export function errorFrom({ code, message, field, retryAfterSeconds }: ForwardedError): RegistryError {

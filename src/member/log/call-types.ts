@@ -1,5 +1,5 @@
-import type { RegistryError } from '../../model/errors.ts';
 import type { NodeId } from '../../raft/types.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
 
 export interface CallLimits {
   readonly maxPendingWrites: number;

@@ -1,7 +1,7 @@
-import type { NotedMember, OpenTermCommand } from '../../model/machine.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Membership, VoteResponse } from '../../raft/types.ts';
 import { causesLevel } from '../../registry/levels.ts';
+import type { NotedMember, OpenTermCommand } from '../../shared/model/machine.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { vouchMs } from '../context/settings.ts';
 

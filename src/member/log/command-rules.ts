@@ -3,15 +3,15 @@
  * does not compile until it has a row. `registry/command-table.ts` says how a command is stored.
  */
 
-import { memoryOfSession } from '../../model/keys/sessions.ts';
-import { type TransactKeysCommand, valueBytesOf } from '../../model/keys/transactions.ts';
-import type { ClaimName } from '../../model/leases/lease-commands.ts';
-import type { ResignCommand } from '../../model/machine.ts';
-import type { InstanceKey } from '../../model/service.ts';
-import { isRenewal } from '../../model/sources/source-commands.ts';
-import { memoryOf } from '../../model/stored/logged-registration.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { memoryOfSession } from '../../shared/model/keys/sessions.ts';
+import { type TransactKeysCommand, valueBytesOf } from '../../shared/model/keys/transactions.ts';
+import type { ClaimName } from '../../shared/model/leases/lease-commands.ts';
+import type { ResignCommand } from '../../shared/model/machine.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
+import { isRenewal } from '../../shared/model/sources/source-commands.ts';
+import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
 
 export interface Rule<C> {
   /**

@@ -1,6 +1,6 @@
-import type { Clock, Random } from '../../base/clock.ts';
-import type { RegistryError } from '../../model/errors.ts';
 import type { ReadState } from '../../raft/types.ts';
+import type { Clock, Random } from '../../shared/base/clock.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
 import { noLeader, unconfirmed } from './call-errors.ts';
 import type { LogProgress, Resolvers } from './call-types.ts';
 import { isUpToDate } from './replicated-log.ts';

@@ -1,8 +1,3 @@
-import { memoryBudget } from '../../base/runtime/memory-budget.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { Command, RegistryEvent, Stamp } from '../../model/machine.ts';
-import type { Registration } from '../../model/records.ts';
 import type { Entry, NodeId, TermOpening } from '../../raft/types.ts';
 import {
   type ClientCommand,
@@ -17,6 +12,11 @@ import {
 import { causesLevel } from '../../registry/levels.ts';
 import { defaultRegistryLimits } from '../../registry/memories.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Command, RegistryEvent, Stamp } from '../../shared/model/machine.ts';
+import type { Registration } from '../../shared/model/records.ts';
 import { rebuildAdvice } from '../../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';

@@ -1,20 +1,20 @@
-import { memoryBudget, sharesBesideState } from '../../base/runtime/memory-budget.ts';
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
-import { type ErrorCode, RegistryError } from '../../model/errors.ts';
-import type { Command } from '../../model/machine.ts';
-import { membersService } from '../../model/members-service.ts';
-import type { Registration } from '../../model/records.ts';
-import type { ChangeSourceCommand } from '../../model/sources/source-commands.ts';
-import { memoryOf } from '../../model/stored/logged-registration.ts';
+import type { ClientCommand } from '../../registry/commands.ts';
+import { shareOpenToCopies } from '../../registry/sources/source-quota.ts';
+import { memoryBudget, sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
+import { type ErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import type { Command } from '../../shared/model/machine.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import type { ChangeSourceCommand } from '../../shared/model/sources/source-commands.ts';
+import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
 import {
   bytesPerIndexedValue,
   estimateIndexMemory,
   estimateNewIndexMemory,
   shareForUpdates,
-} from '../../model/stored/memory-estimate.ts';
-import type { ClientCommand } from '../../registry/commands.ts';
-import { shareOpenToCopies } from '../../registry/sources/source-quota.ts';
+} from '../../shared/model/stored/memory-estimate.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { ruleOf } from './command-rules.ts';
 

@@ -1,8 +1,8 @@
-import type { Random } from '../../base/clock.ts';
-import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import { sealBlock } from '../../codec/block.ts';
 import type { RaftConfig } from '../../raft/types.ts';
 import { unsyncedLevel } from '../../registry/levels.ts';
+import type { Random } from '../../shared/base/clock.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { flowControlWindowBytes } from '../../transport/limits.ts';
 import { type MemberSettings, ticksOf, vouchMs } from '../context/settings.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../shared/base/clock.ts';
 import { periodMs } from './heartbeat-pace.ts';
 
 /** The leader's periods end this much later than those of its followers, so that their commands have reached it. */

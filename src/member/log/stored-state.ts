@@ -1,7 +1,7 @@
-import { adviceOf, type Finding, has } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { adviceOf, type Finding, has } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 

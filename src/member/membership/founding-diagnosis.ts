@@ -1,8 +1,8 @@
-import { shellWord } from '../../base/text/shell-word.ts';
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
 import { generationOf, isMember, memberIds } from '../../raft/membership.ts';
 import type { Founder, Membership, NodeId } from '../../raft/types.ts';
+import { shellWord } from '../../shared/base/text/shell-word.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
 import type { ConnectionProblem, Introduction } from '../../transport/transport.ts';
 import { areSameFounders, directoriesOf } from './known-members.ts';
 

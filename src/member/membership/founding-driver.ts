@@ -1,7 +1,7 @@
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
 import { latestLevel, memberRolesLevel } from '../../registry/levels.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
 import type { OpenedStorage } from '../../storage/storage.ts';
 import type { Introduction, PeerMessage } from '../../transport/transport.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
 import { generationOf, isMember, isValidMembership, memberIds } from '../../raft/membership.ts';
 import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../../raft/types.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
 import type { Introduction } from '../../transport/transport.ts';
 import { Displacement } from './displacement.ts';
 import {

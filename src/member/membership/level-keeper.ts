@@ -1,8 +1,8 @@
-import { names } from '../../model/advice/advice-text.ts';
-import type { Command } from '../../model/machine.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { firstLevel, levelOf } from '../../registry/levels.ts';
+import { names } from '../../shared/model/advice/advice-text.ts';
+import type { Command } from '../../shared/model/machine.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { FoundingDriver } from './founding-driver.ts';

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
-import type { MemberRole } from '../../model/member-role.ts';
 import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../raft/membership.ts';
 import type { Founder, JoinedMember, Membership, NextMembership, NodeId, RaftStatus } from '../../raft/types.ts';
 import { memberRolesLevel } from '../../registry/levels.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
+import type { MemberRole } from '../../shared/model/member-role.ts';
 import { isAddress } from '../../transport/address.ts';
 import { RepeatedReasons } from '../../transport/grpc/repeated-reasons.ts';
 import type { OperatorRequest } from '../../transport/transport.ts';

@@ -1,9 +1,9 @@
-import { names, useRecover } from '../../model/advice/advice-text.ts';
-import { canCommit, keepsUp } from '../../model/advice/commit-ability.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 import { isMember } from '../../raft/membership.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { names, useRecover } from '../../shared/model/advice/advice-text.ts';
+import { canCommit, keepsUp } from '../../shared/model/advice/commit-ability.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { askLeader } from './ask-leader.ts';
 import type { FoundingDriver } from './founding-driver.ts';

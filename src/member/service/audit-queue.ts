@@ -1,5 +1,11 @@
-import { type AuditReport, auditKeyOf, folderDeletion, isCombinable, isOfClient } from '../../model/access/audit.ts';
 import { combinedForMs, maxReportsPerAuditCommand } from '../../registry/journal/audit-journal.ts';
+import {
+  type AuditReport,
+  auditKeyOf,
+  folderDeletion,
+  isCombinable,
+  isOfClient,
+} from '../../shared/model/access/audit.ts';
 
 /** Each kind of report has its own limit, so that refusals and reads cannot take the room of changes. */
 export const queueLimits = {

@@ -1,7 +1,7 @@
-import type { Instance } from '../../model/machine.ts';
-import type { Registration } from '../../model/records.ts';
-import { memoryOf } from '../../model/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../shared/model/stored/memory-estimate.ts';
 import { type Amount, nothing, sum } from '../log/quotas.ts';
 
 /**

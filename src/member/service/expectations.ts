@@ -1,18 +1,18 @@
 /** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
 
-import { nearestName } from '../../base/text/nearest-name.ts';
-import { coversEnvironment } from '../../model/access/environments.ts';
-import { outsideNode } from '../../model/access/node-limits.ts';
-import { isPreview } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ExpectationResult } from '../../model/expectation.ts';
-import type { ExpectCommand } from '../../model/machine.ts';
-import { standsForNodes } from '../../model/nodes/nodes.ts';
-import { assumedEnvironment, type Environment } from '../../model/records.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import { parseExpectation } from '../../model/validation/expectation-request.ts';
 import { maxExpectedPlaces } from '../../roster/next.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
+import { nearestName } from '../../shared/base/text/nearest-name.ts';
+import { coversEnvironment } from '../../shared/model/access/environments.ts';
+import { outsideNode } from '../../shared/model/access/node-limits.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ExpectationResult } from '../../shared/model/expectation.ts';
+import type { ExpectCommand } from '../../shared/model/machine.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { parseExpectation } from '../../shared/model/validation/expectation-request.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';

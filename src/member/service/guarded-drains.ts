@@ -1,29 +1,29 @@
-import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
-import { crossingOf, outsideEnvironments } from '../../model/access/environments.ts';
-import { asOutput } from '../../model/checks/checks.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
+import { decisionIndexOf } from '../../registry/drains/attempts.ts';
+import { asLogged } from '../../registry/drains/drain-rows.ts';
+import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
+import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
+import { OneAtATime } from '../../shared/base/runtime/one-at-a-time.ts';
+import { crossingOf, outsideEnvironments } from '../../shared/model/access/environments.ts';
+import { asOutput } from '../../shared/model/checks/checks.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../shared/model/drains/guard.ts';
 import {
   maxServicesOfNode,
   type NodeMaintenanceOptions,
   type NodeMaintenanceResult,
-} from '../../model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
-import { tooFewInstances } from '../../model/drains/refusal.ts';
-import { isLaterStep } from '../../model/drains/runs.ts';
-import { RegistryError } from '../../model/errors.ts';
+} from '../../shared/model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../shared/model/drains/node-request.ts';
+import { tooFewInstances } from '../../shared/model/drains/refusal.ts';
+import { isLaterStep } from '../../shared/model/drains/runs.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import type {
   CommandResult,
   DrainAttempt,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
-} from '../../model/machine.ts';
-import { inService } from '../../model/maintenance.ts';
-import type { DrainGuard, MaintenanceResult } from '../../model/records.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import { decisionIndexOf } from '../../registry/drains/attempts.ts';
-import { asLogged } from '../../registry/drains/drain-rows.ts';
-import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
-import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
+} from '../../shared/model/machine.ts';
+import { inService } from '../../shared/model/maintenance.ts';
+import type { DrainGuard, MaintenanceResult } from '../../shared/model/records.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
 import { instanceRequestId } from './writes/request-ids.ts';

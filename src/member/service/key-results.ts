@@ -1,13 +1,13 @@
 /** Turns the compact result of a transaction in the replicated state into what a client gets. */
 
-import { RegistryError } from '../../model/errors.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import {
   type KeyEntry,
   type KeyOperation,
   maxEntriesPerTransaction,
   type TransactionResult,
-} from '../../model/keys/keys.ts';
-import { isRead, type KeyAmount, type KeysResult, type StepFailure } from '../../model/keys/transactions.ts';
+} from '../../shared/model/keys/keys.ts';
+import { isRead, type KeyAmount, type KeysResult, type StepFailure } from '../../shared/model/keys/transactions.ts';
 
 const noValue = new Uint8Array();
 

@@ -1,6 +1,6 @@
-import { RecentMap } from '../../base/recent-map.ts';
-import { distinctName, nativeName } from '../../model/consul/native-names.ts';
 import { serversLevel } from '../../registry/levels.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { distinctName, nativeName } from '../../shared/model/consul/native-names.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 const maxChoices = 1_000;

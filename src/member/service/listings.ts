@@ -1,18 +1,21 @@
-import { andThen, type Eventually } from '../../base/eventually.ts';
-import { RecentMap } from '../../base/recent-map.ts';
-import { memoryBudget } from '../../base/runtime/memory-budget.ts';
-import { type Sliced, slice } from '../../base/slices.ts';
-import { nodeInstanceKey } from '../../consul/hosted-registration.ts';
-import type { Listing, ListingScope, ListingView, ServiceScope } from '../../model/compat.ts';
-import { indexOfRevision, revisionOfIndex } from '../../model/consul/indexes.ts';
-import { allEnvironments } from '../../model/environment-names.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { ChangeType } from '../../model/records.ts';
-import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
-import { isPeerRegion } from '../../model/regions/listed-regions.ts';
-import type { LongPoll, ServedOptions } from '../../model/service.ts';
-import type { SourceRecord } from '../../model/sources/sources.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { instanceOf } from '../../registry/catalog/packed-registration.ts';
+import { andThen, type Eventually } from '../../shared/base/eventually.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { nodeInstanceKey } from '../../shared/consul/hosted-registration.ts';
+import type { Listing, ListingScope, ListingView, ServiceScope } from '../../shared/model/compat.ts';
+import { indexOfRevision, revisionOfIndex } from '../../shared/model/consul/indexes.ts';
+import { allEnvironments } from '../../shared/model/environment-names.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { ChangeType } from '../../shared/model/records.ts';
+import { allDatacenters, nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { isPeerRegion } from '../../shared/model/regions/listed-regions.ts';
+import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import type { SourceRecord } from '../../shared/model/sources/sources.ts';
 import {
   hidesAny,
   isVisible,
@@ -20,10 +23,7 @@ import {
   naming,
   type Visibility,
   withVisibility,
-} from '../../model/visibility.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import { instanceOf } from '../../registry/catalog/packed-registration.ts';
+} from '../../shared/model/visibility.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';

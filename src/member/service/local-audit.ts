@@ -5,7 +5,10 @@
  * has.
  */
 
-import { printable } from '../../base/text/printable.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { clientAuditLevel, maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
+import { auditLevel } from '../../registry/levels.ts';
+import { printable } from '../../shared/base/text/printable.ts';
 import {
   type AuditEntry,
   type AuditNote,
@@ -16,12 +19,9 @@ import {
   auditKeyOf,
   isCombinable,
   isOfClient,
-} from '../../model/access/audit.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { RecordAuditCommand } from '../../model/machine.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { clientAuditLevel, maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
-import { auditLevel } from '../../registry/levels.ts';
+} from '../../shared/model/access/audit.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { RecordAuditCommand } from '../../shared/model/machine.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import { AuditQueue, callerKeyOf, kindOf } from './audit-queue.ts';

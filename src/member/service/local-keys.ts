@@ -1,5 +1,6 @@
-import { sharesBesideState } from '../../base/runtime/memory-budget.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { keyQuotaLevel } from '../../registry/levels.ts';
+import { sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import {
   defaultMaxKeys,
   type FoundKeys,
@@ -8,7 +9,7 @@ import {
   type KeysQuery,
   maxOperationsOfOlderReleases,
   type TransactionResult,
-} from '../../model/keys/keys.ts';
+} from '../../shared/model/keys/keys.ts';
 import {
   checkOperations,
   fitsOlderReleases,
@@ -19,9 +20,8 @@ import {
   type KeysResult,
   storesOnlyLocks,
   type TransactKeysCommand,
-} from '../../model/keys/transactions.ts';
-import type { LongPoll, ServedOptions } from '../../model/service.ts';
-import { keyQuotaLevel } from '../../registry/levels.ts';
+} from '../../shared/model/keys/transactions.ts';
+import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';

@@ -1,3 +1,5 @@
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { maxNodeInvitations } from '../../registry/node-invitation-table.ts';
 import {
   type Enrolment,
   type EnrolmentRefusal,
@@ -8,11 +10,9 @@ import {
   type NodeOffer,
   type StoredNodeInvitation,
   unknownInvitationText,
-} from '../../model/access/node-invitations.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { rightsOf, type TokenRecord } from '../../model/tokens.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxNodeInvitations } from '../../registry/node-invitation-table.ts';
+} from '../../shared/model/access/node-invitations.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { rightsOf, type TokenRecord } from '../../shared/model/tokens.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { requireToken, toTokenRecord } from './local-tokens.ts';
 import type { Writes } from './writes/writes.ts';

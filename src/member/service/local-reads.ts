@@ -1,27 +1,29 @@
-import { andThen, type Eventually } from '../../base/eventually.ts';
-import { memoryBudget } from '../../base/runtime/memory-budget.ts';
-import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts';
-import { type Sliced, slice } from '../../base/slices.ts';
 import { CallReportStore } from '../../history/call-report-store.ts';
 import { concerns } from '../../history/cluster-event-reads.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import { RefusalRecord } from '../../history/refusal-record.ts';
-import { type ClusterEvent, isExpectation } from '../../model/causes/cluster-events.ts';
-import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
-import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import { GraphMaker } from '../../model/dependency-graph.ts';
-import { allEnvironments } from '../../model/environment-names.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { Overview, SearchQuery, ServiceStates } from '../../model/overview.ts';
-import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
-import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
-import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../model/records.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { toRecord } from '../../registry/catalog/views.ts';
+import { andThen, type Eventually } from '../../shared/base/eventually.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import type { Lane, Requester, Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { type ClusterEvent, isExpectation } from '../../shared/model/causes/cluster-events.ts';
+import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
+import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import { GraphMaker } from '../../shared/model/dependency-graph.ts';
+import { allEnvironments } from '../../shared/model/environment-names.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { Overview, SearchQuery, ServiceStates } from '../../shared/model/overview.ts';
+import { cursorAfter, parseCursor } from '../../shared/model/queries/cursor.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import { defaultLimit, defaultSearchLimit } from '../../shared/model/queries/queries.ts';
+import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../shared/model/records.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
@@ -33,10 +35,14 @@ import type {
   ListQuery,
   ReadResponse,
   ServedOptions,
-} from '../../model/service.ts';
-import { hidesAny, naming, type VisibleFilter, visibilityOfLookup, withVisibility } from '../../model/visibility.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { toRecord } from '../../registry/catalog/views.ts';
+} from '../../shared/model/service.ts';
+import {
+  hidesAny,
+  naming,
+  type VisibleFilter,
+  visibilityOfLookup,
+  withVisibility,
+} from '../../shared/model/visibility.ts';
 import { makingGraph } from '../../views/graph.ts';
 import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';

@@ -1,10 +1,12 @@
-import { isFurther } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { CommandResult } from '../../model/machine.ts';
-import type { ReadResponse, ServedOptions } from '../../model/service.ts';
-import { isRenewal, type SourceCommand } from '../../model/sources/source-commands.ts';
-import { ownDatacenter, refusedItemError, sourceError } from '../../model/sources/source-errors.ts';
-import { putOfInstance } from '../../model/sources/source-puts.ts';
+import { maxActorCharacters } from '../../registry/commands.ts';
+import { furtherEnvironmentsLevel, sourcesLevel } from '../../registry/levels.ts';
+import { isFurther } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { CommandResult } from '../../shared/model/machine.ts';
+import type { ReadResponse, ServedOptions } from '../../shared/model/service.ts';
+import { isRenewal, type SourceCommand } from '../../shared/model/sources/source-commands.ts';
+import { ownDatacenter, refusedItemError, sourceError } from '../../shared/model/sources/source-errors.ts';
+import { putOfInstance } from '../../shared/model/sources/source-puts.ts';
 import type {
   Omissions,
   OpenSourceResult,
@@ -12,7 +14,7 @@ import type {
   SourceRecord,
   SourceService,
   ValidChange,
-} from '../../model/sources/sources.ts';
+} from '../../shared/model/sources/sources.ts';
 import {
   type ItemRefusal,
   maxSourceTextCharacters,
@@ -20,9 +22,7 @@ import {
   parseSourceChange,
   parseSourceKey,
   withoutRefused,
-} from '../../model/validation/source-requests.ts';
-import { maxActorCharacters } from '../../registry/commands.ts';
-import { furtherEnvironmentsLevel, sourcesLevel } from '../../registry/levels.ts';
+} from '../../shared/model/validation/source-requests.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import { sourceRequestId } from './writes/request-ids.ts';

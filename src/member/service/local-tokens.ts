@@ -1,5 +1,8 @@
-import { RegistryError } from '../../model/errors.ts';
-import type { TokenCommand } from '../../model/machine.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { maxHashesPerCommand } from '../../registry/token-rows.ts';
+import { maxTokens } from '../../registry/token-table.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { TokenCommand } from '../../shared/model/machine.ts';
 import {
   rightsOf,
   type StoredToken,
@@ -8,11 +11,8 @@ import {
   type TokenRequest,
   type TokenService,
   type TokenUpdate,
-} from '../../model/tokens.ts';
-import { rightsAfter } from '../../model/validation/token-request.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxHashesPerCommand } from '../../registry/token-rows.ts';
-import { maxTokens } from '../../registry/token-table.ts';
+} from '../../shared/model/tokens.ts';
+import { rightsAfter } from '../../shared/model/validation/token-request.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ResultOf, Writes } from './writes/writes.ts';
 

@@ -1,7 +1,7 @@
-import type { Clock } from '../../base/clock.ts';
-import { adviceOf } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
-import type { CallOptions, ServedOptions } from '../../model/service.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import { adviceOf } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
+import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { MemberSettings } from '../context/settings.ts';
 import { unavailable } from '../log/call-errors.ts';

@@ -1,5 +1,5 @@
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import type { Overview } from '../../model/overview.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import type { Overview } from '../../shared/model/overview.ts';
 import { maxDetailedProblems } from '../../views/overview-maker.ts';
 
 /** The memory that a search needs for each service: two references, which it keeps between its slices. */

@@ -1,8 +1,8 @@
-import type { Clock } from '../../base/clock.ts';
-import { SharedWork } from '../../base/runtime/shared-work.ts';
-import type { Sliced } from '../../base/slices.ts';
-import { isExpectation } from '../../model/causes/cluster-events.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import { isExpectation } from '../../shared/model/causes/cluster-events.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 export interface Made<T> {

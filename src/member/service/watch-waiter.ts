@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../shared/base/clock.ts';
 import type { Watch } from './watch.ts';
 
 export type WaitResult = 'changed' | 'quiet' | 'aborted';

@@ -1,9 +1,9 @@
 import type { History, NextEvents } from '../../history/history.ts';
 import { concerns, type Topic, topicsFor } from '../../history/watching.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
-import { compile } from '../../model/queries/filters.ts';
-import type { InstanceFilter, Watcher } from '../../model/service.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { compile } from '../../shared/model/queries/filters.ts';
+import type { InstanceFilter, Watcher } from '../../shared/model/service.ts';
 
 /** What a watch needs from the `WatchHub` that owns it. */
 interface Hub {

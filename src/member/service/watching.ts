@@ -1,22 +1,22 @@
-import { andThen } from '../../base/eventually.ts';
 import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
 import type { NextEvents } from '../../history/history.ts';
 import { statusGroupAt } from '../../history/status-groups.ts';
 import { visibleSideOf } from '../../history/visible-side.ts';
 import { toChangeEvent } from '../../history/watching.ts';
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
-import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../model/records.ts';
+import { toRecord } from '../../registry/catalog/views.ts';
+import { andThen } from '../../shared/base/eventually.ts';
+import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
+import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../shared/model/records.ts';
 import type {
   ClusterWatchQuery,
   InstanceFilter,
   InstanceWatchQuery,
   LongPoll,
   ServedOptions,
-} from '../../model/service.ts';
-import { toRecord } from '../../registry/catalog/views.ts';
+} from '../../shared/model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import { waitWithJitter } from './key-waiters.ts';

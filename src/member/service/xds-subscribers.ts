@@ -1,6 +1,6 @@
-import { allDatacenters } from '../../model/regions/datacenters.ts';
-import type { ServedOptions, Watcher } from '../../model/service.ts';
-import type { Following, Subscriber } from '../../model/xds/following.ts';
+import { allDatacenters } from '../../shared/model/regions/datacenters.ts';
+import type { ServedOptions, Watcher } from '../../shared/model/service.ts';
+import type { Following, Subscriber } from '../../shared/model/xds/following.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';

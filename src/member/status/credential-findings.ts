@@ -1,7 +1,7 @@
-import type { Finding } from '../../model/advice/findings.ts';
-import type { FindingCode } from '../../model/advice/sentences.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import type { FindingCode } from '../../shared/model/advice/sentences.ts';
 import type { HeardReport } from './member-reports.ts';
 
 /**

@@ -1,12 +1,12 @@
-import { memoryBudget } from '../../base/runtime/memory-budget.ts';
-import { writeBlockers } from '../../model/advice/commit-ability.ts';
-import { type Finding, findingsOf, isReminder } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
-import type { MemberStatus } from '../../model/service.ts';
-import { roomForNewInstances } from '../../model/stored/memory-estimate.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { writeBlockers } from '../../shared/model/advice/commit-ability.ts';
+import { type Finding, findingsOf, isReminder } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
+import type { MemberStatus } from '../../shared/model/service.ts';
+import { roomForNewInstances } from '../../shared/model/stored/memory-estimate.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 import { differingOptions, servingOptions } from '../context/shared-options.ts';

@@ -1,6 +1,6 @@
-import { byFigure, type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../model/figures.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { byFigure, type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
 
 /** The load of one member, in the order of `loadFigures`. An unknown value is `NaN`. */
 export type LoadValues = readonly number[];

@@ -1,13 +1,19 @@
-import { isLoopback } from '../../base/loopback.ts';
-import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { CallReportStore } from '../../history/call-report-store.ts';
 import type { RefusalRecord } from '../../history/refusal-record.ts';
-import { expiriesOfUsedTokens, tokenFindings } from '../../model/advice/expiry.ts';
-import { adviceOf, type Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
-import { type Endpoint, endpointOf } from '../../model/endpoints.ts';
-import { type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../model/figures.ts';
-import type { WatcherRecord } from '../../model/overview.ts';
+import { isMember, memberIds } from '../../raft/membership.ts';
+import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { latestLevel } from '../../registry/levels.ts';
+import { restorePauseMs } from '../../registry/locks/locks.ts';
+import { hashInSlices } from '../../registry/snapshot.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
+import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';
+import { adviceOf, type Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
+import { type Endpoint, endpointOf } from '../../shared/model/endpoints.ts';
+import { type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
+import type { WatcherRecord } from '../../shared/model/overview.ts';
 import type {
   ClusterService,
   ClusterStatus,
@@ -16,13 +22,7 @@ import type {
   ServedOptions,
   StatusOptions,
   Watcher,
-} from '../../model/service.ts';
-import { isMember, memberIds } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { latestLevel } from '../../registry/levels.ts';
-import { restorePauseMs } from '../../registry/locks/locks.ts';
-import { hashInSlices } from '../../registry/snapshot.ts';
+} from '../../shared/model/service.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';

@@ -1,8 +1,8 @@
-import { maxLag } from '../../model/advice/commit-ability.ts';
-import type { Load, MemberFigures } from '../../model/figures.ts';
-import type { MemberStatus } from '../../model/service.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { maxLag } from '../../shared/model/advice/commit-ability.ts';
+import type { Load, MemberFigures } from '../../shared/model/figures.ts';
+import type { MemberStatus } from '../../shared/model/service.ts';
 import { type MemberReport, storedIndexOf } from '../../transport/transport.ts';
 import type { Situation } from './diagnosis.ts';
 import type { HeardReport } from './member-reports.ts';

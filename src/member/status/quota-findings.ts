@@ -1,5 +1,5 @@
-import type { Finding } from '../../model/advice/findings.ts';
-import { finding } from '../../model/advice/sentences.ts';
+import type { Finding } from '../../shared/model/advice/findings.ts';
+import { finding } from '../../shared/model/advice/sentences.ts';
 
 /** The status warns from this share of a quota on, so that an operator can act before clients are refused. */
 const almostFull = 0.8;

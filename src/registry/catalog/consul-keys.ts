@@ -1,6 +1,6 @@
-import { consulKey, keyOfExternalNode, keyOfNode } from '../../model/compat.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
-import type { Registration } from '../../model/records.ts';
+import { consulKey, keyOfExternalNode, keyOfNode } from '../../shared/model/compat.ts';
+import { nodeOf } from '../../shared/model/consul/shown-service.ts';
+import type { Registration } from '../../shared/model/records.ts';
 
 /**
  * Returns the keys by which Consul's API finds an instance. Snapshots store them, so a change needs a feature level.

@@ -1,8 +1,8 @@
 /** Finds the instances that stand for nodes, so that other code need not know how the catalog stores a node. */
 
-import { keyOfExternalNode, keyOfNodeInstance } from '../../model/compat.ts';
-import type { Instance } from '../../model/machine.ts';
-import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
+import { keyOfExternalNode, keyOfNodeInstance } from '../../shared/model/compat.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { agentService, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from './catalog.ts';
 import type { ListedService } from './listed-service.ts';
 

@@ -6,9 +6,9 @@
  * afterwards is kept for as long as somebody reads it in each period.
  */
 
-import { processBudget } from '../../base/runtime/memory-budget.ts';
-import type { Instance } from '../../model/machine.ts';
-import type { Registration } from '../../model/records.ts';
+import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { Registration } from '../../shared/model/records.ts';
 
 /** Unread objects are dropped within twice this time. */
 const periodMs = 30_000;

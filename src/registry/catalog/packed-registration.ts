@@ -1,12 +1,12 @@
-import { copyOf } from '../../base/text/own-copy.ts';
 import { type RegistrationTexts, textsOfRegistration } from '../../formats/instance-blocks.ts';
-import { owningNodeOf } from '../../model/access/node-limits.ts';
-import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../model/instance-header.ts';
-import { interfaceTypesOf, unpackRegistration } from '../../model/instance-header.ts';
-import type { Instance } from '../../model/machine.ts';
-import { hostOf } from '../../model/nodes/hosts.ts';
-import type { Registration } from '../../model/records.ts';
+import { copyOf } from '../../shared/base/text/own-copy.ts';
+import { owningNodeOf } from '../../shared/model/access/node-limits.ts';
+import { canHaveSpellings, consulNameOf } from '../../shared/model/consul/spellings.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/model/instance-header.ts';
+import { interfaceTypesOf, unpackRegistration } from '../../shared/model/instance-header.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { hostOf } from '../../shared/model/nodes/hosts.ts';
+import type { Registration } from '../../shared/model/records.ts';
 import {
   endOf,
   endOfText,
@@ -14,9 +14,9 @@ import {
   registrationFromJson,
   registrationFromParts,
   registrationToJson,
-} from '../../model/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
-import { positionOfEnd } from '../../model/stored/metadata-interner.ts';
+} from '../../shared/model/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../shared/model/stored/memory-estimate.ts';
+import { positionOfEnd } from '../../shared/model/stored/metadata-interner.ts';
 import { consulKeysOf } from './consul-keys.ts';
 import { type Cacheable, neverRead, type Objects, objectCache } from './object-cache.ts';
 import { type Profile, parseProfile, profileTextOf } from './profiles.ts';

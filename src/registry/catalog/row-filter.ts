@@ -1,7 +1,7 @@
-import { unpackRegistration } from '../../model/instance-header.ts';
-import { hasMetadata, matchesOwn, matchesShared } from '../../model/queries/filters.ts';
-import type { InstanceFilter } from '../../model/service.ts';
-import { servesInState } from '../../model/traffic.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import { hasMetadata, matchesOwn, matchesShared } from '../../shared/model/queries/filters.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
+import { servesInState } from '../../shared/model/traffic.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import { type Profile, profileKeys } from './profiles.ts';
 import type { RowState } from './rows.ts';

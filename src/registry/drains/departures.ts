@@ -1,15 +1,15 @@
 /** An instance that returns to a drained node gets the node's drain, so the guard counts those that have just left. */
 
 import { checkCounts, parsed } from '../../formats/stored-values.ts';
-import { canHaveSpellings, consulNameOf } from '../../model/consul/spellings.ts';
-import { countOf, minUpOf, type Shortfall } from '../../model/drains/guard.ts';
-import { shortFailureMs } from '../../model/drains/runs.ts';
-import { shortFailureOf, startOfCrashLoop } from '../../model/drains/short-failures.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import type { Instance } from '../../model/machine.ts';
-import { holdersOf } from '../../model/maintenance.ts';
-import { isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { DrainGuard, Registration } from '../../model/records.ts';
+import { canHaveSpellings, consulNameOf } from '../../shared/model/consul/spellings.ts';
+import { countOf, minUpOf, type Shortfall } from '../../shared/model/drains/guard.ts';
+import { shortFailureMs } from '../../shared/model/drains/runs.ts';
+import { shortFailureOf, startOfCrashLoop } from '../../shared/model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { holdersOf } from '../../shared/model/maintenance.ts';
+import { isNodeInstance, nodeKey, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../shared/model/records.ts';
 import { runsLevel, spellingsLevel } from '../levels.ts';
 import { siteHashOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';

@@ -1,18 +1,18 @@
-import { crossingOf } from '../../model/access/environments.ts';
-import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
-import { countOf, type Shortfall, type SpelledHeader } from '../../model/drains/guard.ts';
-import { isLaterStep } from '../../model/drains/runs.ts';
-import { shortFailureOf } from '../../model/drains/short-failures.ts';
+import { crossingOf } from '../../shared/model/access/environments.ts';
+import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { isPartOfNode, keyOfNode } from '../../shared/model/compat.ts';
+import { countOf, type Shortfall, type SpelledHeader } from '../../shared/model/drains/guard.ts';
+import { isLaterStep } from '../../shared/model/drains/runs.ts';
+import { shortFailureOf } from '../../shared/model/drains/short-failures.ts';
 import type {
   CommandRefusal,
   CommandResult,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
-} from '../../model/machine.ts';
-import { holdersOf } from '../../model/maintenance.ts';
-import { standsForNodes } from '../../model/nodes/nodes.ts';
-import type { DrainGuard, Registration } from '../../model/records.ts';
+} from '../../shared/model/machine.ts';
+import { holdersOf } from '../../shared/model/maintenance.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../shared/model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';

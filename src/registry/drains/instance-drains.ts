@@ -1,10 +1,16 @@
-import { crossingOf } from '../../model/access/environments.ts';
-import { hasPeerAtAddress, siteOfHeader } from '../../model/drains/addresses.ts';
-import { isLaterStep } from '../../model/drains/runs.ts';
-import { apartFrom, serverOf, workersOf } from '../../model/drains/servers.ts';
-import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
-import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
-import type { Registration } from '../../model/records.ts';
+import { crossingOf } from '../../shared/model/access/environments.ts';
+import { hasPeerAtAddress, siteOfHeader } from '../../shared/model/drains/addresses.ts';
+import { isLaterStep } from '../../shared/model/drains/runs.ts';
+import { apartFrom, serverOf, workersOf } from '../../shared/model/drains/servers.ts';
+import type {
+  CommandRefusal,
+  CommandResult,
+  Instance,
+  SetMaintenanceCommand,
+  Tombstone,
+} from '../../shared/model/machine.ts';
+import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../shared/model/maintenance.ts';
+import type { Registration } from '../../shared/model/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';

@@ -1,13 +1,19 @@
 /** What the tombstone of an instance keeps of its drain and its weight, and who gets them back. */
 
 import { createHash } from 'node:crypto';
-import { copyOf } from '../../base/text/own-copy.ts';
-import { owningNodeOf } from '../../model/access/node-limits.ts';
-import { siteOf } from '../../model/drains/addresses.ts';
-import type { Instance, Tombstone } from '../../model/machine.ts';
-import { type DrainHolder, defaultWeight, holdersOf, inService, storedMaintenance } from '../../model/maintenance.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import type { Registration } from '../../model/records.ts';
+import { copyOf } from '../../shared/base/text/own-copy.ts';
+import { owningNodeOf } from '../../shared/model/access/node-limits.ts';
+import { siteOf } from '../../shared/model/drains/addresses.ts';
+import type { Instance, Tombstone } from '../../shared/model/machine.ts';
+import {
+  type DrainHolder,
+  defaultWeight,
+  holdersOf,
+  inService,
+  storedMaintenance,
+} from '../../shared/model/maintenance.ts';
+import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
+import type { Registration } from '../../shared/model/records.ts';
 import { byteLimitsLevel, nodeLimitsLevel, runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';

@@ -1,12 +1,12 @@
-/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `model/drains/guard.ts`. */
+/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/model/drains/guard.ts`. */
 
-import { type CountedUnit, countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
-import type { StoredRun } from '../../model/drains/runs.ts';
-import { shortFailureOf } from '../../model/drains/short-failures.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import { unpackRegistration } from '../../model/instance-header.ts';
-import type { Stamp } from '../../model/machine.ts';
-import type { DrainGuard } from '../../model/records.ts';
+import { type CountedUnit, countOf, isGuarded, type Shortfall, shortfallOf } from '../../shared/model/drains/guard.ts';
+import type { StoredRun } from '../../shared/model/drains/runs.ts';
+import { shortFailureOf } from '../../shared/model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import type { Stamp } from '../../shared/model/machine.ts';
+import type { DrainGuard } from '../../shared/model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel, serversLevel } from '../levels.ts';
 import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';

@@ -1,5 +1,11 @@
-import { type AuditReport, auditResults, isCombinable, isOfClient, sameAuditKey } from '../../model/access/audit.ts';
-import type { RecordAuditCommand } from '../../model/machine.ts';
+import {
+  type AuditReport,
+  auditResults,
+  isCombinable,
+  isOfClient,
+  sameAuditKey,
+} from '../../shared/model/access/audit.ts';
+import type { RecordAuditCommand } from '../../shared/model/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const auditLimits = {

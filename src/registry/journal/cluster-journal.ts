@@ -1,5 +1,5 @@
-import { memoize } from '../../base/memoize.ts';
-import { type ClusterEvent, type ClusterEventType, latestSilenceIn } from '../../model/causes/cluster-events.ts';
+import { memoize } from '../../shared/base/memoize.ts';
+import { type ClusterEvent, type ClusterEventType, latestSilenceIn } from '../../shared/model/causes/cluster-events.ts';
 import type {
   ExpectCommand,
   NoteClusterCommand,
@@ -8,7 +8,7 @@ import type {
   SilenceNote,
   Stamp,
   Tombstone,
-} from '../../model/machine.ts';
+} from '../../shared/model/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAgeMs: 90 * 86_400_000 };

@@ -1,6 +1,11 @@
-import { copyOf } from '../../base/own-memory.ts';
-import { type KeyEntry, type KeyOperation, type KeysQuery, maxEntriesPerTransaction } from '../../model/keys/keys.ts';
-import { isOnTree, type StepFailure, type StepReport } from '../../model/keys/transactions.ts';
+import { copyOf } from '../../shared/base/own-memory.ts';
+import {
+  type KeyEntry,
+  type KeyOperation,
+  type KeysQuery,
+  maxEntriesPerTransaction,
+} from '../../shared/model/keys/keys.ts';
+import { isOnTree, type StepFailure, type StepReport } from '../../shared/model/keys/transactions.ts';
 import type { SortedEntries } from './sorted-entries.ts';
 
 /** What the `lock` step must know about the state outside the key store. */

@@ -4,15 +4,15 @@
  * before the loss.
  */
 
-import type { Sliced } from '../../base/slices.ts';
-import { crossingOf } from '../../model/access/environments.ts';
-import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
-import { standardEnvironments } from '../../model/environment-names.ts';
-import { electionOf } from '../../model/locks/election-groups.ts';
-import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
-import type { ChangeType, Environment } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import { crossingOf } from '../../shared/model/access/environments.ts';
+import { type LeaderLoss, writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { standardEnvironments } from '../../shared/model/environment-names.ts';
+import { electionOf } from '../../shared/model/locks/election-groups.ts';
+import type { CommandResult, Instance, ResignCommand } from '../../shared/model/machine.ts';
+import type { ChangeType, Environment } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { VacancyMap } from './vacancy-map.ts';
 

@@ -22,9 +22,9 @@
  * has these rules for each command.
  */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { LeaseCommand, LeaseResult } from '../../model/leases/lease-commands.ts';
-import type { ExpiryItem, RenewedLease } from '../../model/machine.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import type { LeaseCommand, LeaseResult } from '../../shared/model/leases/lease-commands.ts';
+import type { ExpiryItem, RenewedLease } from '../../shared/model/machine.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { LockRules } from '../keys/key-transaction.ts';

@@ -1,9 +1,9 @@
 import { checkCounts, parsed } from '../../formats/stored-values.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import { maxSessions } from '../../model/keys/sessions.ts';
-import { hostOf } from '../../model/nodes/hosts.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Registration } from '../../model/records.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { maxSessions } from '../../shared/model/keys/sessions.ts';
+import { hostOf } from '../../shared/model/nodes/hosts.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { Registration } from '../../shared/model/records.ts';
 
 /** The latest time at which a session of a node ended while it held a lock. */
 export interface LostLock {

@@ -5,18 +5,18 @@
  * that depends on a health check ends in the entry that removes the check or makes it critical.
  */
 
-import type { Sliced } from '../../base/slices.ts';
-import type { NodeLimited } from '../../model/access/node-limits.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import type { NodeLimited } from '../../shared/model/access/node-limits.ts';
 import {
   maxLockDelayMs,
   maxSessions,
   memoryOfSession,
   type Session,
   type SessionCheck,
-} from '../../model/keys/sessions.ts';
-import type { CreateSessionCommand, SessionResult } from '../../model/leases/lease-commands.ts';
-import type { InstanceKey } from '../../model/service.ts';
-import { isUnchecked } from '../../model/traffic.ts';
+} from '../../shared/model/keys/sessions.ts';
+import type { CreateSessionCommand, SessionResult } from '../../shared/model/leases/lease-commands.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
+import { isUnchecked } from '../../shared/model/traffic.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';

@@ -22,12 +22,12 @@
  * Each change carries the quotas of the cluster, and the state machine checks each put against them.
  */
 
-import type { Sliced } from '../../base/slices.ts';
-import { crossingOf } from '../../model/access/environments.ts';
-import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import type { Command, CommandRefusal, ExpiryItem } from '../../model/machine.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import { crossingOf } from '../../shared/model/access/environments.ts';
+import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { Command, CommandRefusal, ExpiryItem } from '../../shared/model/machine.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import type {
   ChangeSourceCommand,
   DeleteSourceCommand,
@@ -35,9 +35,9 @@ import type {
   RefusedItem,
   SourceCommand,
   SourceResult,
-} from '../../model/sources/source-commands.ts';
-import { maxSources, type SourceRecord } from '../../model/sources/sources.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+} from '../../shared/model/sources/source-commands.ts';
+import { maxSources, type SourceRecord } from '../../shared/model/sources/sources.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
 import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
 

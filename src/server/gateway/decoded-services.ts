@@ -1,8 +1,8 @@
 import protobuf from 'protobufjs';
-import { RecentMap } from '../../base/recent-map.ts';
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { messageOf } from '../../wire/protocol.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { messageOf } from '../../shared/grpc-messages/protocol.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 
 const instanceCodec = messageOf<InstanceRecord>('manifest.v1.Instance');
 

@@ -1,16 +1,18 @@
 import { throwIfDenied } from '../../api/operations.ts';
-import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { systemClock } from '../../base/runtime/system-facilities.ts';
 import type { CallSettings } from '../../client/calls/attempts.ts';
 import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { PauseDetector } from '../../member/leases/pause-detector.ts';
-import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ExpectationResult } from '../../model/expectation.ts';
-import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
+import { heapLimitBytes } from '../../shared/base/runtime/process-heap.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../shared/base/runtime/system-facilities.ts';
+import type { ServiceLookupResult } from '../../shared/grpc-messages/gateway-messages.ts';
+import { fromQueryResponse } from '../../shared/grpc-messages/query-messages.ts';
+import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../shared/model/drains/node-request.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ExpectationResult } from '../../shared/model/expectation.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -21,17 +23,17 @@ import type {
   RegistrationResult,
   ResignationResult,
   WatchEvent,
-} from '../../model/records.ts';
+} from '../../shared/model/records.ts';
 import type {
   ClusterWatchQuery,
   InstanceFilter,
   InstanceWatchQuery,
   ReadResponse,
   ServedOptions,
-} from '../../model/service.ts';
-import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
-import { parseCallReport } from '../../model/validation/call-report-request.ts';
-import { parseExpectation } from '../../model/validation/expectation-request.ts';
+} from '../../shared/model/service.ts';
+import { type IdentityRecord, type Rights, rightsOf } from '../../shared/model/tokens.ts';
+import { parseCallReport } from '../../shared/model/validation/call-report-request.ts';
+import { parseExpectation } from '../../shared/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
   parseHeartbeatTarget,
@@ -40,9 +42,7 @@ import {
   parseRegistrationBody,
   parseResignation,
   parseUpdate,
-} from '../../model/validation/validation.ts';
-import type { ServiceLookupResult } from '../../wire/gateway-messages.ts';
-import { fromQueryResponse } from '../../wire/query-messages.ts';
+} from '../../shared/model/validation/validation.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
 import { gatewayLocks } from './gateway-locks.ts';
 import { gatewaySources } from './gateway-sources.ts';

@@ -1,6 +1,11 @@
 import type { PauseDetector } from '../../member/leases/pause-detector.ts';
-import { parseClaimKey, parseClaimRequest, parseClaimWait, parseRevocation } from '../../model/locks/lock-requests.ts';
-import type { LockService } from '../../model/locks/locks.ts';
+import {
+  parseClaimKey,
+  parseClaimRequest,
+  parseClaimWait,
+  parseRevocation,
+} from '../../shared/model/locks/lock-requests.ts';
+import type { LockService } from '../../shared/model/locks/locks.ts';
 
 /**
  * The locks as a gateway offers them. It validates each request first, because protobuf would drop unknown fields and

@@ -1,6 +1,6 @@
 import type { PauseDetector } from '../../member/leases/pause-detector.ts';
-import type { SourceService } from '../../model/sources/sources.ts';
-import { parseOpenSource, parseSourceKey } from '../../model/validation/source-requests.ts';
+import type { SourceService } from '../../shared/model/sources/sources.ts';
+import { parseOpenSource, parseSourceKey } from '../../shared/model/validation/source-requests.ts';
 
 /**
  * The sources as a gateway offers them. Each request is validated first, because protobuf would drop unknown fields and

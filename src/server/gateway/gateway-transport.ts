@@ -1,10 +1,10 @@
-import { processScheduler } from '../../base/runtime/scheduler.ts';
 import type { Attempts } from '../../client/calls/attempts.ts';
 import type { ClientTransport, RemoteMember } from '../../client/calls/member.ts';
 import { Channel } from '../../client/grpc/channel.ts';
 import { grpcMember, grpcTransport } from '../../client/grpc/grpc-member.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { CallOptions } from '../../model/service.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { CallOptions } from '../../shared/model/service.ts';
 
 /** A shorter response takes less than a millisecond to decode. */
 const longResponseBytes = 16 * 1024;

@@ -1,11 +1,11 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Backlog } from '../../base/runtime/backlog.ts';
 import { isWorthAnother } from '../../client/calls/call-errors.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { type DelayedLease, maxDelayedLeasesPerCall } from '../../model/gateway.ts';
-import type { HeartbeatTarget } from '../../model/records.ts';
-import type { ServedOptions } from '../../model/service.ts';
-import type { ExtendLeasesResponse } from '../../wire/gateway-messages.ts';
+import type { Clock } from '../../shared/base/clock.ts';
+import type { Backlog } from '../../shared/base/runtime/backlog.ts';
+import type { ExtendLeasesResponse } from '../../shared/grpc-messages/gateway-messages.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { type DelayedLease, maxDelayedLeasesPerCall } from '../../shared/model/gateway.ts';
+import type { HeartbeatTarget } from '../../shared/model/records.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
 import type { CallMembers } from './gateway-transport.ts';
 
 /** A shorter delay endangers no lease, so the members do not hear of it. */

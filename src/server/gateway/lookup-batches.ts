@@ -1,8 +1,8 @@
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { maxLookupsPerCall, type ServiceLookup } from '../../model/gateway.ts';
-import type { CallOptions, Consistency, ServedOptions } from '../../model/service.ts';
-import type { GetServicesResponse, ServiceLookupResult } from '../../wire/gateway-messages.ts';
-import { toFilter } from '../../wire/query-messages.ts';
+import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
+import type { GetServicesResponse, ServiceLookupResult } from '../../shared/grpc-messages/gateway-messages.ts';
+import { toFilter } from '../../shared/grpc-messages/query-messages.ts';
+import { maxLookupsPerCall, type ServiceLookup } from '../../shared/model/gateway.ts';
+import type { CallOptions, Consistency, ServedOptions } from '../../shared/model/service.ts';
 import type { CallMembers } from './gateway-transport.ts';
 
 /** While this many calls are under way, further lookups gather for the next call. */

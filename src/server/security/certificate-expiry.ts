@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { warnEveryMs } from '../../client/calls/expiry-warnings.ts';
-import { expiringCertificate, type Validity } from '../../model/advice/expiry.ts';
+import { expiringCertificate, type Validity } from '../../shared/model/advice/expiry.ts';
 
 /** Returns a function that logs a warning if a certificate of the chain expires soon or has expired. */
 export function expiryLog(logger: Logger): (chain: readonly Validity[]) => void {

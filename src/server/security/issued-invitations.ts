@@ -2,11 +2,11 @@ import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import type { Identity } from '../../api/access/identity.ts';
 import type { MemberOptions } from '../../config/options.ts';
-import type { AuditService } from '../../model/access/audit.ts';
-import { type InvitationList, type InvitationRecord, invitationTarget } from '../../model/access/invitations.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { TokenService } from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { AuditService } from '../../shared/model/access/audit.ts';
+import { type InvitationList, type InvitationRecord, invitationTarget } from '../../shared/model/access/invitations.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { TokenService } from '../../shared/model/tokens.ts';
 import type { InvitationOutcome, Invitations } from '../../transport/tls/invitations.ts';
 
 /** What an invitation offers to a new member. */

@@ -2,7 +2,6 @@
 import type { JWTPayload } from 'jose';
 import type { Identity } from '../../api/access/identity.ts';
 import { readLimitOf } from '../../api/access/limited-readers.ts';
-import { printable } from '../../base/text/printable.ts';
 import {
   type ClaimPattern,
   type ClaimPatterns,
@@ -14,9 +13,10 @@ import {
   placeholdersIn,
 } from '../../config/security/jwt-claims.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
-import { isEnvironmentPattern, isPreview } from '../../model/environment-names.ts';
-import { nodeNames } from '../../model/nodes/nodes.ts';
-import { identityKinds, type Rights } from '../../model/tokens.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { isEnvironmentPattern, isPreview } from '../../shared/model/environment-names.ts';
+import { nodeNames } from '../../shared/model/nodes/nodes.ts';
+import { identityKinds, type Rights } from '../../shared/model/tokens.ts';
 
 /** The clock of an issuer may be ahead of this member's clock by this much. */
 export const clockDifferenceMs = 60_000;

@@ -8,8 +8,8 @@ import {
   type LocalJWKSet,
 } from 'jose';
 import { issuerOutageMs } from '../../api/access/access.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { type IssuerKeys, numberOf } from './issuer-keys.ts';
 
 export interface Accepted {

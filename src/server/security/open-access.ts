@@ -7,8 +7,8 @@ import type { MemberOptions } from '../../config/member-options.ts';
 import { anonymousOf } from '../../config/security.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
-import { type AnonymousRight, anonymousRights } from '../../model/tokens.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { type AnonymousRight, anonymousRights } from '../../shared/model/tokens.ts';
 import type { PeerMessage } from '../../transport/transport.ts';
 import { optionDigestsOf } from '../option-records.ts';
 

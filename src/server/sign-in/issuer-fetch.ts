@@ -1,9 +1,10 @@
 /** This file sends every request of a member to an issuer of JWTs, directly or through the proxy in `HTTPS_PROXY`. */
-import { isLoopback } from '../../base/loopback.ts';
-import { inNetworks, isNetwork } from '../../base/networks.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { trusting } from '../../base/trust.ts';
+
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { inNetworks, isNetwork } from '../../shared/base/networks.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { trusting } from '../../shared/base/trust.ts';
 
 interface IssuerRequest {
   readonly method: string;

@@ -2,12 +2,12 @@ import type { JWTPayload } from 'jose';
 import * as oauth from 'oauth4webapi';
 import type { Logger } from 'pino';
 import type { ConfiguredProvider } from '../../api/sign-in/sign-in-service.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { shortLine } from '../../base/text/printable.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { isSafeUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
-import type { SignInCallback, SignInRequest, StartedSignIn } from '../../model/access/sign-in.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import type { SignInCallback, SignInRequest, StartedSignIn } from '../../shared/model/access/sign-in.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { explainSignInFailure, isClientRejected } from './provider-errors.ts';
 import { fetchFromProvider, type ProviderRequest } from './provider-fetch.ts';
 

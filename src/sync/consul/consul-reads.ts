@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type HealthEntry, healthEntries } from '../../consul/imported.ts';
+import { type HealthEntry, healthEntries } from '../../shared/consul/imported.ts';
 import { OriginError } from '../origin-error.ts';
 import { type ConsulApi, exampleConsulUrl, readBody } from './consul-api.ts';
 

@@ -1,11 +1,11 @@
-import { type CheckDefinition, parseService } from '../../consul/definitions.ts';
-import { type HealthEntry, probeOf, registrationOf, type ShownCheck } from '../../consul/imported.ts';
-import { toRegistration } from '../../consul/mapping.ts';
-import { hashOf, nativeName } from '../../model/consul/native-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
-import { membersService } from '../../model/members-service.ts';
-import type { SourceInstance } from '../../model/sources/sources.ts';
+import { type CheckDefinition, parseService } from '../../shared/consul/definitions.ts';
+import { type HealthEntry, probeOf, registrationOf, type ShownCheck } from '../../shared/consul/imported.ts';
+import { toRegistration } from '../../shared/consul/mapping.ts';
+import { hashOf, nativeName } from '../../shared/model/consul/native-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { defaultWeight, maxWeight } from '../../shared/model/maintenance.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import type { SourceInstance } from '../../shared/model/sources/sources.ts';
 import { idWithHash } from '../ids.ts';
 
 /** Returns the id of an instance of Consul in a source. Consul's ids are unique only within a node. */

@@ -1,14 +1,14 @@
-import type { InstanceRecord } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
 import {
   countItems,
   maxChangeBytes,
   maxItemsPerChange,
   type SourceChangeResult,
   type SourceInstance,
-} from '../../model/sources/sources.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
-import { sortedJson } from '../../model/validation/json-values.ts';
+} from '../../shared/model/sources/sources.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { sortedJson } from '../../shared/model/validation/json-values.ts';
 import { keyOf, type WantedInstance, type WantedState } from './wanted-state.ts';
 
 export type RefusedInstance = SourceChangeResult['refused'][number];

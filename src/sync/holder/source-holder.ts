@@ -1,11 +1,11 @@
-import { backoffMs, jittered } from '../../base/backoff.ts';
-import { shortLine } from '../../base/text/printable.ts';
 import { newIdempotencyKey } from '../../client/calls/arguments.ts';
 import { asRegistryError, isMismatch, isUnknown } from '../../client/calls/call-errors.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { InstanceKey, RegistryService } from '../../model/service.ts';
+import { backoffMs, jittered } from '../../shared/base/backoff.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import type { InstanceKey, RegistryService } from '../../shared/model/service.ts';
 import {
   countItems,
   defaultSourceTimes,
@@ -17,7 +17,7 @@ import {
   type SourceRecord,
   type SourceService,
   type SourceTimes,
-} from '../../model/sources/sources.ts';
+} from '../../shared/model/sources/sources.ts';
 import { Differences, type RefusedInstance } from './differences.ts';
 import { keyOf, WantedState } from './wanted-state.ts';
 

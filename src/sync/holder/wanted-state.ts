@@ -1,5 +1,5 @@
-import type { InstanceKey } from '../../model/service.ts';
-import type { SourceInstance } from '../../model/sources/sources.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
+import type { SourceInstance } from '../../shared/model/sources/sources.ts';
 
 export interface WantedInstance {
   readonly instance: SourceInstance;

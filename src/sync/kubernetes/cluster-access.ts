@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { errorText } from '../../base/text/error-text.ts';
-import { endpointText } from '../../model/endpoints.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { endpointText } from '../../shared/model/endpoints.ts';
 import { accessInKubeconfig, type ClusterAccess, invalid, readSavedFile } from './kubeconfig.ts';
 
 export interface AccessFlags {

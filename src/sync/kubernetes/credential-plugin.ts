@@ -3,9 +3,9 @@
 import { type ExecFileException, execFile } from 'node:child_process';
 import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
-import { errorText } from '../../base/text/error-text.ts';
-import { shortLine } from '../../base/text/printable.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
 import { OriginError } from '../origin-error.ts';
 import type { KubeCredentials, PluginSettings } from './kubeconfig.ts';
 

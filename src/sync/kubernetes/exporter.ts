@@ -1,7 +1,7 @@
-import { errorText } from '../../base/text/error-text.ts';
 import { sleep } from '../../client/calls/facilities.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { OriginReports, Report } from '../origin.ts';
 import { type SyncLog, SyncProblems } from '../problems.ts';
 import { exportedInstances } from './exported-instances.ts';

@@ -1,12 +1,12 @@
 /** This file turns the instances of a service into the EndpointSlices of a labelled Service. It does no I/O. */
 
 import { isIP } from 'node:net';
-import { inNetworks, plainAddress } from '../../base/networks.ts';
-import { endpointsOf, type InterfaceEndpoint } from '../../model/endpoints.ts';
-import { environmentProblem, isEnvironment, isFurther, longName } from '../../model/environment-names.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { reachedAmong } from '../../model/selector/reach.ts';
-import { choiceOf, chosenRecords, conditionOfRecord, never } from '../../model/traffic.ts';
+import { inNetworks, plainAddress } from '../../shared/base/networks.ts';
+import { endpointsOf, type InterfaceEndpoint } from '../../shared/model/endpoints.ts';
+import { environmentProblem, isEnvironment, isFurther, longName } from '../../shared/model/environment-names.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { reachedAmong } from '../../shared/model/selector/reach.ts';
+import { choiceOf, chosenRecords, conditionOfRecord, never } from '../../shared/model/traffic.ts';
 import { compareText, labelProblem, protocolOf, shortHash } from './names.ts';
 import {
   type EndpointSlice,

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { isLoopback } from '../../base/loopback.ts';
-import { errorText } from '../../base/text/error-text.ts';
-import { decodeSavedText, placeIn } from '../../base/text/saved-text.ts';
-import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { decodeSavedText, placeIn } from '../../shared/base/text/saved-text.ts';
+import { keepTypedDigits } from '../../shared/base/text/yaml-numbers.ts';
 import { OriginError } from '../origin-error.ts';
 
 export interface KubeCredentials {

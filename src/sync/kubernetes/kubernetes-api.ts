@@ -1,9 +1,9 @@
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
-import { errorText } from '../../base/text/error-text.ts';
-import { datesAdvice, trusting } from '../../base/trust.ts';
 import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { datesAdvice, trusting } from '../../shared/base/trust.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
 import type { ClusterAccess, KubeCredentials } from './kubeconfig.ts';

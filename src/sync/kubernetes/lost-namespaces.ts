@@ -1,8 +1,8 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { RegistryService } from '../../model/service.ts';
-import type { Omissions, SourceInstance } from '../../model/sources/sources.ts';
+import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { RegistryService } from '../../shared/model/service.ts';
+import type { Omissions, SourceInstance } from '../../shared/model/sources/sources.ts';
 import { silenceMs } from './kubernetes-api.ts';
 import type { WatchedNamespace } from './watched-lists.ts';
 

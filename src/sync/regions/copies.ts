@@ -1,15 +1,15 @@
 /** This file converts the records of a peer region to the instances of a remote source. The records are untrusted. */
 
-import { errorText } from '../../base/text/error-text.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import { hashOf } from '../../model/consul/native-names.ts';
-import { defaultWeight } from '../../model/maintenance.ts';
-import type { InstanceRecord, Status, WatchedRecord } from '../../model/records.ts';
-import type { InstanceKey } from '../../model/service.ts';
-import { maxChangeBytes, type SourceInstance } from '../../model/sources/sources.ts';
-import { conditionOfRecord, type HealthState } from '../../model/traffic.ts';
-import { checkJson } from '../../model/validation/json-values.ts';
-import { instanceId, maxIdCharacters, serviceName } from '../../model/validation/registration-schemas.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import { hashOf } from '../../shared/model/consul/native-names.ts';
+import { defaultWeight } from '../../shared/model/maintenance.ts';
+import type { InstanceRecord, Status, WatchedRecord } from '../../shared/model/records.ts';
+import type { InstanceKey } from '../../shared/model/service.ts';
+import { maxChangeBytes, type SourceInstance } from '../../shared/model/sources/sources.ts';
+import { conditionOfRecord, type HealthState } from '../../shared/model/traffic.ts';
+import { checkJson } from '../../shared/model/validation/json-values.ts';
+import { instanceId, maxIdCharacters, serviceName } from '../../shared/model/validation/registration-schemas.ts';
 import { idWithHash } from '../ids.ts';
 
 /** A record as a watch of a peer region delivers it. `unreadable` says why the rest of its event could not be read. */

@@ -1,9 +1,9 @@
 /** This file explains what can go wrong in a peer region. The texts of that region are untrusted. */
 
-import { shortLine } from '../../base/text/printable.ts';
 import { isUntrusted, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { caAdvice } from '../../client/rest/requests.ts';
-import type { RegistryError } from '../../model/errors.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 
 /** Returns a text of the peer region as one short line without control characters. */

@@ -1,19 +1,19 @@
 import { asRegistryError, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { onAbort } from '../../client/calls/ending.ts';
 import type { WatchCallOptions } from '../../client/calls/watches.ts';
-import { allEnvironments } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import { membersService } from '../../model/members-service.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import type { WatchEvent } from '../../model/records.ts';
+import { allEnvironments } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
+import type { WatchEvent } from '../../shared/model/records.ts';
 import type {
   CallOptions,
   ClusterService,
   ClusterStatus,
   InstanceWatchQuery,
   RegistryService,
-} from '../../model/service.ts';
-import type { SourceInstance } from '../../model/sources/sources.ts';
+} from '../../shared/model/service.ts';
+import type { SourceInstance } from '../../shared/model/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { SyncLog, SyncProblem } from '../problems.ts';

@@ -1,6 +1,6 @@
 import { onAbort } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import type { CallOptions } from '../../model/service.ts';
+import type { CallOptions } from '../../shared/model/service.ts';
 
 export interface ProbeHost {
   /** Returns the peer region's current revision from a linearizable read. */

@@ -1,4 +1,4 @@
-import { backoffMs, jittered } from '../../base/backoff.ts';
+import { backoffMs, jittered } from '../../shared/base/backoff.ts';
 
 /** Counts the failures of a connection, and returns the pause before each retry. */
 export class Backoff {

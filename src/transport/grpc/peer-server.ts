@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js';
-import { errorText } from '../../base/text/error-text.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import { checkEnvelope } from '../envelope.ts';
 import { lanes } from '../lanes.ts';
 import { type DecodedBatch, decodeBatch } from '../peer-codec.ts';

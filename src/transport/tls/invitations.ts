@@ -9,7 +9,7 @@ import {
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
-import { plainAddress } from '../../base/networks.ts';
+import { plainAddress } from '../../shared/base/networks.ts';
 import { parseAddress } from '../address.ts';
 import { deriveAuthorityKey } from './peer-certificates.ts';
 import { ServerNames } from './server-names.ts';

@@ -1,6 +1,6 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { errorText } from '../../base/text/error-text.ts';
-import type { SignInProvider } from '../../model/access/sign-in.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import type { SignInProvider } from '../../shared/model/access/sign-in.ts';
 import { signIn } from './ask-member.ts';
 import { listProviders, returnFromProvider, visitProvider } from './provider-sign-in.ts';
 import { changeSession, gate, session } from './session.ts';

@@ -1,5 +1,5 @@
 import { request } from '../../client/rest/requests.ts';
-import type { SignInAttempt, SignInProvider, StartedSignIn } from '../../model/access/sign-in.ts';
+import type { SignInAttempt, SignInProvider, StartedSignIn } from '../../shared/model/access/sign-in.ts';
 import { registryUrl } from '../registry-url.ts';
 import { replaceRoute } from '../route.ts';
 import { recall, remember } from '../storage.ts';

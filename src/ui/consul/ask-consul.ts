@@ -1,6 +1,6 @@
-import { errorText } from '../../base/text/error-text.ts';
 import { failureOf } from '../../client/rest/requests.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { token } from '../access/session.ts';
 import { hasLeader, respondingUrl } from '../live/freshness.ts';
 import { registryUrl } from '../registry-url.ts';

@@ -1,4 +1,4 @@
-import type { KeyRights } from '../../model/keys/key-rights.ts';
+import type { KeyRights } from '../../shared/model/keys/key-rights.ts';
 
 /** Returns the prefixes of the keys that a caller may write. The empty prefix covers all keys. */
 export function writablePrefixes({ admin, write_keys = [] }: KeyRights): readonly string[] {

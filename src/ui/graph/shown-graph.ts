@@ -1,9 +1,9 @@
-import { inOneGo } from '../../base/slices.ts';
-import { type DependencyGraph, type RelatedService, related } from '../../model/dependencies.ts';
-import { GraphMaker } from '../../model/dependency-graph.ts';
-import type { Problem } from '../../model/overview.ts';
-import type { WatchedRecord } from '../../model/records.ts';
-import { type FailingCalls, failingCallsOf } from '../../model/verdict.ts';
+import { inOneGo } from '../../shared/base/slices.ts';
+import { type DependencyGraph, type RelatedService, related } from '../../shared/model/dependencies.ts';
+import { GraphMaker } from '../../shared/model/dependency-graph.ts';
+import type { Problem } from '../../shared/model/overview.ts';
+import type { WatchedRecord } from '../../shared/model/records.ts';
+import { type FailingCalls, failingCallsOf } from '../../shared/model/verdict.ts';
 import type { IconName } from '../parts/icon-shapes.ts';
 import { failingCount, isOutage, shareText, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';

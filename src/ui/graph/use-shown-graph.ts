@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { WatchedRecord } from '../../model/records.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import type { WatchedRecord } from '../../shared/model/records.ts';
 import { useView } from '../live/use-view.ts';
 import { type Broken, neededBy, withMissing } from './shown-graph.ts';
 

@@ -1,12 +1,12 @@
-import { addressFrom } from '../../base/loopback.ts';
-import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemFacilities } from '../../client/calls/facilities.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { allEnvironments } from '../../model/environment-names.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
+import { addressFrom } from '../../shared/base/loopback.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { allEnvironments } from '../../shared/model/environment-names.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { ClusterStatus, ReadResponse } from '../../shared/model/service.ts';
 import { registryUrl } from '../registry-url.ts';
 import { clockAheadMs, isFromLogin, mayLackData, respondingUrl } from './connection-facts.ts';
 import { Packer } from './packing.ts';

@@ -1,4 +1,4 @@
-import { isLoopback } from '../../base/loopback.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
 
 /**
  * Tests whether the browser has lost the network, in which case the members may well be running. A page from the

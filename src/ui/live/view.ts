@@ -1,12 +1,12 @@
 import type { WatchersAtMembers } from '../../client/calls/registry-calls.ts';
-import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
-import type { DependencyGraph } from '../../model/dependencies.ts';
-import type { RegistryError } from '../../model/errors.ts';
-import type { FigureHistory } from '../../model/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { LocksPage, LocksQuery } from '../../model/locks/locks.ts';
-import type { Overview, SearchHit, SearchQuery } from '../../model/overview.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
+import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import type { RegistryError } from '../../shared/model/errors.ts';
+import type { FigureHistory } from '../../shared/model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import type { LocksPage, LocksQuery } from '../../shared/model/locks/locks.ts';
+import type { Overview, SearchHit, SearchQuery } from '../../shared/model/overview.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
@@ -15,8 +15,8 @@ import type {
   InstanceFilter,
   InstancePage,
   ListQuery,
-} from '../../model/service.ts';
-import type { SourceRecord } from '../../model/sources/sources.ts';
+} from '../../shared/model/service.ts';
+import type { SourceRecord } from '../../shared/model/sources/sources.ts';
 import type { Portion } from './packing.ts';
 import type { AccessRefusal } from './refusal.ts';
 

@@ -1,5 +1,5 @@
-import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
-import type { Problem } from '../../model/overview.ts';
+import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
+import type { Problem } from '../../shared/model/overview.ts';
 import {
   countClause,
   countFailing,
@@ -11,7 +11,7 @@ import {
   type Verdict,
   verdictsOf,
   verdictText,
-} from '../../model/verdict.ts';
+} from '../../shared/model/verdict.ts';
 import { breaksCallers, verdictOfProblem } from '../parts/shown-verdict.ts';
 import { capitalised } from '../parts/words.ts';
 

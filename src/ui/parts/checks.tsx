@@ -1,7 +1,7 @@
-import { type CheckRecord, type CheckStatus, isProbed } from '../../model/checks/checks.ts';
-import { resultText } from '../../model/differences.ts';
-import { silenceText, silentNodeOf } from '../../model/nodes/node-problems.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import { type CheckRecord, type CheckStatus, isProbed } from '../../shared/model/checks/checks.ts';
+import { resultText } from '../../shared/model/differences.ts';
+import { silenceText, silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
 import { exactDuration } from './time.tsx';
 
 type Checked = Pick<InstanceRecord, 'checks'>;

@@ -1,4 +1,4 @@
-import type { Overview } from '../../model/overview.ts';
+import type { Overview } from '../../shared/model/overview.ts';
 import { counted } from './words.ts';
 
 /**

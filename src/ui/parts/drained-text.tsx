@@ -1,4 +1,4 @@
-import type { DrainedInstance } from '../../model/verdict.ts';
+import type { DrainedInstance } from '../../shared/model/verdict.ts';
 import { linkTo } from '../route.ts';
 import { Since } from './time.tsx';
 import { withService } from './words.ts';

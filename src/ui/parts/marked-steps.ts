@@ -1,4 +1,4 @@
-import { failingCallsOf, type Verdict } from '../../model/verdict.ts';
+import { failingCallsOf, type Verdict } from '../../shared/model/verdict.ts';
 import { failingCount } from './shown-verdict.ts';
 
 /** A step records how many instances served from its time until the next step. */

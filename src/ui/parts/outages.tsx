@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import type { Problem } from '../../model/overview.ts';
+import type { Problem } from '../../shared/model/overview.ts';
 import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
 import { classOfName } from './short-name.tsx';

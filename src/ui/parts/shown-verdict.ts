@@ -3,10 +3,10 @@
  * instances to reach a verdict of its own. The functions are pure, so that tests can compare them with other reports.
  */
 
-import type { ServiceHealth } from '../../model/dependencies.ts';
-import type { Problem, ProblemKind } from '../../model/overview.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import { isServing } from '../../model/traffic.ts';
+import type { ServiceHealth } from '../../shared/model/dependencies.ts';
+import type { Problem, ProblemKind } from '../../shared/model/overview.ts';
+import type { InstanceRecord } from '../../shared/model/records.ts';
+import { isServing } from '../../shared/model/traffic.ts';
 import {
   countFailing,
   type EnvironmentVerdict,
@@ -19,7 +19,7 @@ import {
   verdictStates,
   verdictsOf,
   verdictText,
-} from '../../model/verdict.ts';
+} from '../../shared/model/verdict.ts';
 import type { IconName } from './icon-shapes.ts';
 import { count } from './words.ts';
 

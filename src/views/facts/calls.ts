@@ -1,8 +1,8 @@
 /** Finds the facts about failing calls, to the service and from it. Each of them names the callers that have reported it. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { StoredCallReport } from '../../model/causes/call-reports.ts';
-import type { Environment } from '../../model/records.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import type { StoredCallReport } from '../../shared/model/causes/call-reports.ts';
+import type { Environment } from '../../shared/model/records.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import {
   callersOf,

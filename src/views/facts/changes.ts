@@ -1,14 +1,14 @@
 /** Finds what has changed shortly before a trouble, in the service itself or in another service on the path of its calls. */
 
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { Observation } from '../../model/causes/service-facts.ts';
-import { addressOf } from '../../model/drains/addresses.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { holdersOf } from '../../model/maintenance.ts';
-import { statedVersion } from '../../model/nodes/instance-names.ts';
-import { assumedEnvironment } from '../../model/records.ts';
-import { namedEnvironmentOf } from '../../model/verdict.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import type { Observation } from '../../shared/model/causes/service-facts.ts';
+import { addressOf } from '../../shared/model/drains/addresses.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import { holdersOf } from '../../shared/model/maintenance.ts';
+import { statedVersion } from '../../shared/model/nodes/instance-names.ts';
+import { assumedEnvironment } from '../../shared/model/records.ts';
+import { namedEnvironmentOf } from '../../shared/model/verdict.ts';
 import { findingUpHistory } from '../service-past.ts';
 import { append } from '../verdict/calls.ts';
 import { noticeMs } from '../why/investigation.ts';

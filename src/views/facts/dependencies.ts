@@ -1,8 +1,8 @@
 /** Finds the facts about the dependencies of a service. */
 
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { MetadataHeader } from '../../model/instance-header.ts';
-import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import type { MetadataHeader } from '../../shared/model/instance-header.ts';
+import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../shared/model/verdict.ts';
 import { append } from '../verdict/calls.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';

@@ -1,13 +1,13 @@
 /** Finds the facts about the machines of a service: the problems of its nodes, and the silences that it is part of. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
-import { nodeOfSite } from '../../model/drains/addresses.ts';
-import { endpointsOf } from '../../model/endpoints.ts';
-import { unpackRegistration } from '../../model/instance-header.ts';
-import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Silence } from '../../model/overview.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { lastingSilenceIn } from '../../shared/model/causes/cluster-events.ts';
+import { nodeOfSite } from '../../shared/model/drains/addresses.ts';
+import { endpointsOf } from '../../shared/model/endpoints.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { Silence } from '../../shared/model/overview.ts';
 import { describingRefusals, listingNodeProblems } from '../nodes.ts';
 import { findingSilences } from '../silences.ts';
 import type { Records } from '../verdict/index.ts';

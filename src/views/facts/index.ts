@@ -3,10 +3,15 @@
  * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
  */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { isPreview } from '../../model/environment-names.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
+import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
+import { graceMs } from '../../roster/roster.ts';
+import { concernsRosters } from '../../roster/rosters.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../shared/model/causes/service-facts.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
 import {
   type EnvironmentVerdict,
   expectAdvice,
@@ -15,12 +20,7 @@ import {
   type Verdict,
   verdictFor,
   verdictsOf,
-} from '../../model/verdict.ts';
-import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { isFlapping } from '../../roster/crash-loops.ts';
-import { graceMs } from '../../roster/roster.ts';
-import { concernsRosters } from '../../roster/rosters.ts';
+} from '../../shared/model/verdict.ts';
 import { describingMinimum } from '../minimums.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';

@@ -1,8 +1,8 @@
 /** Puts losses into words, with one sentence for each distinct reason. */
 
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { noRefusals } from '../../model/causes/refused-heartbeats.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { noRefusals } from '../../shared/model/causes/refused-heartbeats.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';

@@ -1,6 +1,6 @@
-import { type Sliced, slice } from '../../base/slices.ts';
-import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { statedVersion } from '../../shared/model/nodes/instance-names.ts';
 import type { Release } from '../why/losses.ts';
 import { releaseClauseOf, sentence, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';

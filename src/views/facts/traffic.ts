@@ -1,17 +1,17 @@
 /** Finds the facts that decide which instances the clients get, apart from the instances' own failures. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import { latestSilenceIn } from '../../model/causes/cluster-events.ts';
-import { maxReasonCharacters } from '../../model/causes/reasons.ts';
-import { hasNoAddress, noAddressReasonKey } from '../../model/consul/meta.ts';
-import { addressOf } from '../../model/drains/addresses.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Unserved } from '../../model/overview.ts';
-import { assumedEnvironment } from '../../model/records.ts';
-import { reachedAmong } from '../../model/selector/reach.ts';
-import { interfaceNames, isServing, isTakenAsUp, type TrafficInterface } from '../../model/traffic.ts';
 import { lapseMs } from '../../roster/roster.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import { latestSilenceIn } from '../../shared/model/causes/cluster-events.ts';
+import { maxReasonCharacters } from '../../shared/model/causes/reasons.ts';
+import { hasNoAddress, noAddressReasonKey } from '../../shared/model/consul/meta.ts';
+import { addressOf } from '../../shared/model/drains/addresses.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { Unserved } from '../../shared/model/overview.ts';
+import { assumedEnvironment } from '../../shared/model/records.ts';
+import { reachedAmong } from '../../shared/model/selector/reach.ts';
+import { interfaceNames, isServing, isTakenAsUp, type TrafficInterface } from '../../shared/model/traffic.ts';
 import { append } from '../verdict/calls.ts';
 import { tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';

@@ -1,21 +1,21 @@
 /** Finds since when calls have been failing, across the restarts and the releases of the called instances. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
+import { isRemoval } from '../../roster/observations.ts';
+import { graceMs } from '../../roster/roster.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
 import {
   currentMs,
   type FailingPeriod,
   hasGrown,
   type PeriodKind,
   type StoredCallReport,
-} from '../../model/causes/call-reports.ts';
-import { siteOfHeader } from '../../model/drains/addresses.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import { isServing } from '../../model/traffic.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
-import { isRemoval } from '../../roster/observations.ts';
-import { graceMs } from '../../roster/roster.ts';
+} from '../../shared/model/causes/call-reports.ts';
+import { siteOfHeader } from '../../shared/model/drains/addresses.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { isServing } from '../../shared/model/traffic.ts';
 import type { CallEvidence } from './calls.ts';
 
 const maxEvents = 300;

@@ -1,6 +1,7 @@
 /** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls.md). */
 
-import { type Sliced, slice } from '../../base/slices.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
 import {
   type CallReports,
   currentMs,
@@ -12,13 +13,12 @@ import {
   minFailures,
   type PeriodKind,
   type StoredCallReport,
-} from '../../model/causes/call-reports.ts';
-import { endpointsOf } from '../../model/endpoints.ts';
-import { type InstanceHeader, unpackRegistration } from '../../model/instance-header.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import type { Environment } from '../../model/records.ts';
-import { standingOf } from '../../model/traffic.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+} from '../../shared/model/causes/call-reports.ts';
+import { endpointsOf } from '../../shared/model/endpoints.ts';
+import { type InstanceHeader, unpackRegistration } from '../../shared/model/instance-header.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { standingOf } from '../../shared/model/traffic.ts';
 
 export interface CallEvidence {
   readonly callReports: CallReports;

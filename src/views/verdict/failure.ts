@@ -1,13 +1,13 @@
 /** Chooses the failure that a verdict names. */
 
-import { leadingNames } from '../../base/top-n.ts';
-import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import type { Instance } from '../../model/machine.ts';
-import { standingOf } from '../../model/traffic.ts';
-import type { Failure } from '../../model/verdict.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';
+import { leadingNames } from '../../shared/base/top-n.ts';
+import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import { standingOf } from '../../shared/model/traffic.ts';
+import type { Failure } from '../../shared/model/verdict.ts';
 import { removalOf } from '../service-past.ts';
 import type { Records } from './index.ts';
 import type { Shortage } from './shortage.ts';

@@ -3,19 +3,19 @@
  * A preview has no series, because each pull request would add new ones.
  */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { standsForNodes } from '../../model/nodes/nodes.ts';
-import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
-import { assumedEnvironment, type Environment } from '../../model/records.ts';
-import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { nodesIn } from '../../registry/catalog/node-instances.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { NodeState, ServiceState, ServiceStates } from '../../shared/model/overview.ts';
+import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
+import { isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
 import {
   type EnvironmentVerdict,
   namedEnvironmentOf,
   verdictsOf,
   verdictsOutsidePreviews,
-} from '../../model/verdict.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { nodesIn } from '../../registry/catalog/node-instances.ts';
+} from '../../shared/model/verdict.ts';
 import { type Records, Verdicts } from './index.ts';
 import { beyondPreviews, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';

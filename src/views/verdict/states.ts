@@ -1,6 +1,6 @@
 /** The rule that turns the evidence on a service in one environment into its state. */
 
-import type { VerdictState } from '../../model/verdict.ts';
+import type { VerdictState } from '../../shared/model/verdict.ts';
 import type { Shortage } from './shortage.ts';
 import type { Tally } from './tally.ts';
 

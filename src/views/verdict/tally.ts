@@ -1,20 +1,20 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { TopN } from '../../base/top-n.ts';
-import { areOneService } from '../../model/consul/spellings.ts';
-import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
-import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
-import { serverKey, serverOf } from '../../model/drains/servers.ts';
-import { unpackRegistration } from '../../model/instance-header.ts';
-import { membersService } from '../../model/members-service.ts';
-import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
-import type { Unserved } from '../../model/overview.ts';
-import type { Environment } from '../../model/records.ts';
-import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { Row } from '../../registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { TopN } from '../../shared/base/top-n.ts';
+import { areOneService } from '../../shared/model/consul/spellings.ts';
+import { type Drained, isListedBefore, maxDrained } from '../../shared/model/drains/drained-instance.ts';
+import { environmentOf, minUpOf } from '../../shared/model/drains/guard.ts';
+import { serverKey, serverOf } from '../../shared/model/drains/servers.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import { isNodeInstance, standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { Unserved } from '../../shared/model/overview.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { conditionOf, isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 
 export interface Tally {

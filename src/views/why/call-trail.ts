@@ -1,10 +1,10 @@
 /** Gives the search for causes what callers have reported: whom a service calls, and where those calls fail or work. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import { assumedEnvironment, type Environment } from '../../model/records.ts';
-import { isServing } from '../../model/traffic.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../shared/model/causes/call-reports.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
+import { isServing } from '../../shared/model/traffic.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
 import { append, type CallFindings } from '../verdict/calls.ts';

@@ -1,8 +1,8 @@
 /** The calls of each caller have begun to fail at their own time. */
 
-import type { Sliced } from '../../base/slices.ts';
-import { currentMs } from '../../model/causes/call-reports.ts';
-import { namedEnvironmentOf, type Verdict } from '../../model/verdict.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import { currentMs } from '../../shared/model/causes/call-reports.ts';
+import { namedEnvironmentOf, type Verdict } from '../../shared/model/verdict.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import type { CallFinding } from '../verdict/calls.ts';
 

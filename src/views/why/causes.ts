@@ -1,8 +1,8 @@
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { Cause } from '../../model/causes/explanation.ts';
-import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
+import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { Cause } from '../../shared/model/causes/explanation.ts';
+import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import type { Refusals, RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';

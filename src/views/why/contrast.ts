@@ -3,12 +3,12 @@
  * accounts for everything that failed together, and if nothing comparable has kept serving.
  */
 
-import type { Sliced } from '../../base/slices.ts';
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { Cause } from '../../model/causes/explanation.ts';
-import { type InstanceHeader, unpackRegistration } from '../../model/instance-header.ts';
-import { instanceLabel } from '../../model/nodes/instance-names.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { Cause } from '../../shared/model/causes/explanation.ts';
+import { type InstanceHeader, unpackRegistration } from '../../shared/model/instance-header.ts';
+import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import { gapClauseOf } from './causes.ts';
 import { dependenciesOf, type FailedDependency } from './dependencies.ts';
 import { isUnplanned, type Loss, latestMsOf, nameOf, type Release } from './losses.ts';

@@ -1,11 +1,11 @@
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { type ClusterEvent, disturbances } from '../../model/causes/cluster-events.ts';
-import type { Fact } from '../../model/causes/explanation.ts';
-import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
-import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { type ClusterEvent, disturbances } from '../../shared/model/causes/cluster-events.ts';
+import type { Fact } from '../../shared/model/causes/explanation.ts';
+import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { statedVersion } from '../../shared/model/nodes/instance-names.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';

@@ -1,8 +1,8 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
-import { currentMs, reportEveryMs, type StoredCallReport } from '../../model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../model/instance-header.ts';
-import type { Verdict } from '../../model/verdict.ts';
+import { currentMs, reportEveryMs, type StoredCallReport } from '../../shared/model/causes/call-reports.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { Verdict } from '../../shared/model/verdict.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { CallPast } from '../verdict/call-past.ts';
 import { labelsOf, withRole } from '../verdict/call-texts.ts';

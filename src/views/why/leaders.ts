@@ -1,17 +1,17 @@
 /** This file says which instance leads a service, and why. A change of the leader alone is no outage. */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import type { Leadership } from '../../model/causes/explanation.ts';
-import { maxReasonCharacters } from '../../model/causes/reasons.ts';
-import { readReason, writeReason } from '../../model/causes/recorded-reasons.ts';
-import { electionOf } from '../../model/locks/election-groups.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import type { Leadership } from '../../shared/model/causes/explanation.ts';
+import { maxReasonCharacters } from '../../shared/model/causes/reasons.ts';
+import { readReason, writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { electionOf } from '../../shared/model/locks/election-groups.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import { isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';

@@ -1,11 +1,11 @@
 /** Replays the rosters of one service, which alone decide whether and until when it lacked an instance. */
 
-import type { Sliced } from '../../base/slices.ts';
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { Environment } from '../../model/records.ts';
 import type { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import type { Environment } from '../../shared/model/records.ts';
 import { findingShortage, type Shortage } from '../verdict/shortage.ts';
 import { emptyTally } from '../verdict/tally.ts';
 import type { Moment } from './losses.ts';

@@ -1,14 +1,20 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
-import type { Sliced } from '../../base/slices.ts';
-import type { Explanation, Fact } from '../../model/causes/explanation.ts';
-import { serviceFactKinds } from '../../model/causes/service-facts.ts';
-import { baseOf, standardEnvironments } from '../../model/environment-names.ts';
-import { hasCount, servingText, type Verdict, verdictsOutsidePreviews, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import type { Explanation, Fact } from '../../shared/model/causes/explanation.ts';
+import { serviceFactKinds } from '../../shared/model/causes/service-facts.ts';
+import { baseOf, standardEnvironments } from '../../shared/model/environment-names.ts';
+import {
+  hasCount,
+  servingText,
+  type Verdict,
+  verdictsOutsidePreviews,
+  verdictText,
+} from '../../shared/model/verdict.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';

@@ -1,14 +1,14 @@
-import { shortLine } from '../../base/text/printable.ts';
-import { readReason } from '../../model/causes/recorded-reasons.ts';
-import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { defaultWeight, holdersOf } from '../../model/maintenance.ts';
-import { containerStarting, engineCheckIdOf } from '../../model/nodes/engine-check.ts';
-import { instanceLabel, statedVersion } from '../../model/nodes/instance-names.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import { isHosted } from '../../model/owners.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
+import { readReason } from '../../shared/model/causes/recorded-reasons.ts';
+import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import { defaultWeight, holdersOf } from '../../shared/model/maintenance.ts';
+import { containerStarting, engineCheckIdOf } from '../../shared/model/nodes/engine-check.ts';
+import { instanceLabel, statedVersion } from '../../shared/model/nodes/instance-names.ts';
+import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import { isHosted } from '../../shared/model/owners.ts';
 import { isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;

@@ -1,9 +1,9 @@
 /** Recognises instances of several services or nodes that fell silent together, and so probably have one cause. */
 
-import type { Sliced } from '../../base/slices.ts';
-import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
-import { showsSilence } from '../../model/client-partition.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
+import type { Sliced } from '../../shared/base/slices.ts';
+import { type ClusterEvent, latestSilenceIn } from '../../shared/model/causes/cluster-events.ts';
+import { showsSilence } from '../../shared/model/client-partition.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
 import type { Loss } from './losses.ts';
 

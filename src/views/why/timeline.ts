@@ -1,12 +1,12 @@
 import semver from 'semver';
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { statedVersion } from '../../model/nodes/instance-names.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import { statedVersion } from '../../shared/model/nodes/instance-names.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
 import {
   changesVersion,
   isFailureKind,

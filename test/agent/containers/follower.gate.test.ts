@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Labels } from '../../../src/agent/containers/engine.ts';
-import type { PastChange } from '../../../src/model/history.ts';
-import type { NodeProblem } from '../../../src/model/nodes/node-problems.ts';
+import type { PastChange } from '../../../src/shared/model/history.ts';
+import type { NodeProblem } from '../../../src/shared/model/nodes/node-problems.ts';
 import { ScriptedEngine } from '../../harness/scripted-engine.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from '../services/test-host.ts';

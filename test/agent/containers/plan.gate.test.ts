@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { ComposeNames } from '../../../src/agent/containers/compose.ts';
 import type { InspectedContainer, Labels } from '../../../src/agent/containers/engine.ts';
 import { type PlanContext, planOf } from '../../../src/agent/containers/plan.ts';
-import { parseService } from '../../../src/consul/definitions.ts';
-import { toRegistration } from '../../../src/consul/mapping.ts';
+import { parseService } from '../../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../../src/shared/consul/mapping.ts';
 import { composed, type Published, running } from './served-engine.ts';
 
 const nodeAddress = '10.0.0.4';

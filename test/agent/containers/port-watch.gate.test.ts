@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { InspectedContainer } from '../../../src/agent/containers/engine.ts';
-import type { PortState } from '../../../src/probes/open-port.ts';
+import type { PortState } from '../../../src/shared/probes/open-port.ts';
 import { ScriptedEngine } from '../../harness/scripted-engine.ts';
 import { type Secured, startSecured } from '../../server/security/secured.ts';
 import { TestHost } from '../services/test-host.ts';

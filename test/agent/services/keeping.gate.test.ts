@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { hostedPath } from '../../../src/model/nodes/hosted.ts';
-import { nodeHeartbeatSeconds } from '../../../src/model/nodes/node-times.ts';
+import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
+import { nodeHeartbeatSeconds } from '../../../src/shared/model/nodes/node-times.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 

@@ -1,7 +1,7 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { consulRoutes } from '../../../src/api/consul/routes.ts';
-import { environmentsOf } from '../../../src/model/access/write-rights.ts';
+import { environmentsOf } from '../../../src/shared/model/access/write-rights.ts';
 import { send } from '../http.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 

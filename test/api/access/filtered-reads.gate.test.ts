@@ -1,7 +1,7 @@
 /** What the member hides from a limited reader, in the cases that need more than a test of each instance. */
 
 import { beforeAll, expect, test } from 'vitest';
-import { hostedParameter } from '../../../src/model/nodes/hosted.ts';
+import { hostedParameter } from '../../../src/shared/model/nodes/hosted.ts';
 import { call } from '../../harness/rest.ts';
 import { adminToken } from '../../server/security/secured.ts';
 import { decode, queryOf } from '../dns/dns-member.ts';

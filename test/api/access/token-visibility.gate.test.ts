@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Identity } from '../../../src/api/access/identity.ts';
 import { visibilityOf } from '../../../src/api/access/token-visibility.ts';
-import { showsEnvironment, visibilityOfLookup } from '../../../src/model/visibility.ts';
+import { showsEnvironment, visibilityOfLookup } from '../../../src/shared/model/visibility.ts';
 
 const further = ['staging-qa', 'pr-1-on-staging', 'ann-on-staging-qa'] as const;
 

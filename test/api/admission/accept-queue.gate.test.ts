@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { AcceptQueue } from '../../../src/api/admission/accept-queue.ts';
-import { Backlog } from '../../../src/base/runtime/backlog.ts';
+import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
 
 let backlog: Backlog;
 let queue: AcceptQueue;

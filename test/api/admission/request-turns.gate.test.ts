@@ -4,7 +4,7 @@ import net from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
 import { ServerCall } from '../../../src/api/grpc/protocol/server-call.ts';
-import type { ServedOptions } from '../../../src/model/service.ts';
+import type { ServedOptions } from '../../../src/shared/model/service.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { type GrpcTestServer, type RestTestServer, startGrpc, startInside } from '../servers.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { nameChecks } from '../../../src/cli/cluster/name-checks.ts';
-import type { InstanceRecord } from '../../../src/model/records.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
+import type { InstanceRecord } from '../../../src/shared/model/records.ts';
 import { MemoryFiles } from '../../../src/storage/memory-files.ts';
 import { ConsulApi } from '../../../src/sync/consul/consul-api.ts';
 import { call } from '../../harness/rest.ts';

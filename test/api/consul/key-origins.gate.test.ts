@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { HostCheck } from '../../../src/listeners/host-check.ts';
+import { HostCheck } from '../../../src/shared/listeners/host-check.ts';
 
 /** The server listens on the network, where other routes accept reads under any host name. */
 const check = (origin: string, host: string, site?: string) => () =>

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { HostCheck } from '../../../src/listeners/host-check.ts';
+import { HostCheck } from '../../../src/shared/listeners/host-check.ts';
 import { adminToken, open, type Secured, startSecured } from '../../server/security/secured.ts';
 
 const secret = 'a-value-that-is-secret';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parseSessionBody, parseTerms } from '../../../src/consul/session-body.ts';
+import { parseSessionBody, parseTerms } from '../../../src/shared/consul/session-body.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call } from '../../harness/rest.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';

@@ -5,11 +5,11 @@ import dnsPacket, { type Answer, type DecodedPacket, type Packet, type RecordTyp
 import { pino } from 'pino';
 import { DnsServer } from '../../../src/api/dns/server.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
-import { systemRandom } from '../../../src/base/runtime/system-facilities.ts';
 import { readOptions } from '../../../src/config/options.ts';
 import { Member } from '../../../src/member/member.ts';
-import type { Probes } from '../../../src/model/checks/probes.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
+import { systemRandom } from '../../../src/shared/base/runtime/system-facilities.ts';
+import type { Probes } from '../../../src/shared/model/checks/probes.ts';
 import { MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MovableClock } from '../../../src/testing/movable-clock.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';

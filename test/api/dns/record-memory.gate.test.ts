@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { answersView } from '../../../src/api/dns/records.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { memoryUsed } from '../../garbage.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { listed } from '../../registry/instances.ts';

@@ -1,7 +1,7 @@
 /** An instance that `sync consul` reports gets the same DNS records as it does in Consul. */
 
 import { expect, onTestFinished, test } from 'vitest';
-import type { HealthEntry } from '../../../src/consul/imported.ts';
+import type { HealthEntry } from '../../../src/shared/consul/imported.ts';
 import { syncedInstance } from '../../../src/sync/consul/synced-instance.ts';
 import { serveDns, startMember } from './dns-member.ts';
 

@@ -1,8 +1,8 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { Client, credentials, Metadata, type MethodDefinition, type ServiceError, type status } from '@grpc/grpc-js';
-import type { RegistryError } from '../../../src/model/errors.ts';
-import { fromTrailer } from '../../../src/wire/error-detail.ts';
-import { findMethod } from '../../../src/wire/protocol.ts';
+import { fromTrailer } from '../../../src/shared/grpc-messages/error-detail.ts';
+import { findMethod } from '../../../src/shared/grpc-messages/protocol.ts';
+import type { RegistryError } from '../../../src/shared/model/errors.ts';
 
 export type GrpcAnswer =
   | { readonly response: Record<string, unknown>; readonly trailer: Metadata }

@@ -7,7 +7,7 @@ import { type ClientDuplexStream, status as grpcStatus } from '@grpc/grpc-js';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
 import { MessageReader, withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
-import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
+import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { PausableProxy } from '../../transport/tcp.ts';

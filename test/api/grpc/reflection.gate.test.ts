@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { describeFiles } from '../../../src/api/grpc/file-descriptors.ts';
 import { ServerCall } from '../../../src/api/grpc/protocol/server-call.ts';
 import { reflectionServices } from '../../../src/api/grpc/reflection.ts';
-import { schema } from '../../../src/wire/schema.ts';
+import { schema } from '../../../src/shared/grpc-messages/schema.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { startGrpc } from '../servers.ts';
 import { slowTurns } from '../slow-turns.ts';

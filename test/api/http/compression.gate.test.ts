@@ -8,7 +8,7 @@ import { request } from 'undici';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Call } from '../../../src/api/call.ts';
 import { Compression } from '../../../src/api/http/compression.ts';
-import { SharedLimit } from '../../../src/base/runtime/shared-limit.ts';
+import { SharedLimit } from '../../../src/shared/base/runtime/shared-limit.ts';
 import { openEvents } from '../../harness/event-source.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { parseFields } from '../../../src/api/http/fields.ts';
 import { fieldsSchema } from '../../../src/api/rest/contract/record-fields.ts';
-import { shownFields } from '../../../src/model/stored/fields.ts';
+import { shownFields } from '../../../src/shared/model/stored/fields.ts';
 
 test('thousands of unknown fields are rejected without a check of each', () => {
   const check = vi.spyOn(fieldsSchema, 'safeParse');

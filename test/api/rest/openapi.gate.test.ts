@@ -9,10 +9,10 @@ import type { OpenApiParameter } from '../../../src/api/rest/contract/openapi.ts
 import { enrolNode } from '../../../src/api/rest/contract/token-operations.ts';
 import { exampleOf, resolveParameter } from '../../../src/api/rest/request-example.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
-import type { NodeInvitationService } from '../../../src/model/access/node-invitations.ts';
-import { type ErrorCode, RegistryError } from '../../../src/model/errors.ts';
-import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
-import type { TokenService } from '../../../src/model/tokens.ts';
+import type { NodeInvitationService } from '../../../src/shared/model/access/node-invitations.ts';
+import { type ErrorCode, RegistryError } from '../../../src/shared/model/errors.ts';
+import type { ChangeEvent, InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { TokenService } from '../../../src/shared/model/tokens.ts';
 import { type OpenedEvents, openEvents } from '../../harness/event-source.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';

@@ -4,10 +4,10 @@ import { type TargetGroup, targetOf, textsOf } from '../../../src/api/prometheus
 import { listPages } from '../../../src/api/rest/list-pages.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import { createLogger } from '../../../src/config/logger.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import { cursorAfter } from '../../../src/model/queries/cursor.ts';
-import type { InstanceRecord, Metadata } from '../../../src/model/records.ts';
-import type { InstancePage, ListQuery, ReadResponse } from '../../../src/model/service.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { cursorAfter } from '../../../src/shared/model/queries/cursor.ts';
+import type { InstanceRecord, Metadata } from '../../../src/shared/model/records.ts';
+import type { InstancePage, ListQuery, ReadResponse } from '../../../src/shared/model/service.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { send } from '../http.ts';
 import { type RestTestServer, startInFront, startInside } from '../servers.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { HistoryPage } from '../../../src/model/history.ts';
-import type { HeartbeatsResult, InstanceRecord, RegistrationResult } from '../../../src/model/records.ts';
+import type { HistoryPage } from '../../../src/shared/model/history.ts';
+import type { HeartbeatsResult, InstanceRecord, RegistrationResult } from '../../../src/shared/model/records.ts';
 import {
   badRegistrations,
   badRequests,

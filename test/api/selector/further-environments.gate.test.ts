@@ -2,8 +2,8 @@
 
 import { beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { metaProblems } from '../../../src/consul/mapping.ts';
-import type { Environment } from '../../../src/model/records.ts';
+import { metaProblems } from '../../../src/shared/consul/mapping.ts';
+import type { Environment } from '../../../src/shared/model/records.ts';
 import { TestRegions } from '../../../src/testing/test-regions.ts';
 import { call } from '../../harness/rest.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';

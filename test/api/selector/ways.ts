@@ -2,7 +2,7 @@
 
 import { onTestFinished } from 'vitest';
 import type { Member } from '../../../src/member/member.ts';
-import type { TrafficInterface } from '../../../src/model/traffic.ts';
+import type { TrafficInterface } from '../../../src/shared/model/traffic.ts';
 import { call } from '../../harness/rest.ts';
 import { serveDns } from '../dns/dns-member.ts';
 import { connectAgent } from '../mcp/agent.ts';

@@ -4,7 +4,7 @@ import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { grouping, type XdsCandidate } from '../../../src/api/xds/groups.ts';
 import { parseXdsName } from '../../../src/api/xds/names.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { envoyNode, grpcInstance, serveXds } from './xds-client.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { grouping, type XdsCandidate } from '../../../src/api/xds/groups.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, serveXds } from './xds-client.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { DevJournal, type StatusObservation } from '../../../src/cli/dev/dev-journal.ts';
-import { finding } from '../../../src/model/advice/sentences.ts';
-import type { ClusterStatus } from '../../../src/model/service.ts';
+import { finding } from '../../../src/shared/model/advice/sentences.ts';
+import type { ClusterStatus } from '../../../src/shared/model/service.ts';
 import { statusOf } from '../scripted-member.ts';
 
 const silence: StatusObservation = { type: 'silence' };

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { reportRefusal } from '../../../src/api/access/limited-readers.ts';
-import type { CheckRecord } from '../../../src/model/checks/checks.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import type { EnvironmentVerdict } from '../../../src/model/verdict.ts';
+import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { EnvironmentVerdict } from '../../../src/shared/model/verdict.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 const waitMs = 900_000;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { copyInstance } from '../../../src/cli/consul/copy-instance.ts';
-import type { HealthEntry } from '../../../src/consul/imported.ts';
+import type { HealthEntry } from '../../../src/shared/consul/imported.ts';
 import { ConsulApi } from '../../../src/sync/consul/consul-api.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
 import { call } from '../../harness/rest.ts';

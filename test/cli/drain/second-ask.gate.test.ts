@@ -1,12 +1,12 @@
 /** Runs the command against the real state machine, because only that knows whether a run has taken over a drain. */
 
 import { beforeEach, expect, it, vi } from 'vitest';
-import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
-import type { Command } from '../../../src/model/machine.ts';
-import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { instanceOf } from '../../../src/registry/catalog/packed-registration.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { instancesOfService } from '../../../src/registry/drains/drains.ts';
+import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
+import type { Command } from '../../../src/shared/model/machine.ts';
+import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
 import { DrainDriver, ofRun } from '../../registry/drains/drain-driver.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { onTestFinished, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
-import type { CallReport } from '../../../src/model/causes/call-reports.ts';
+import type { CallReport } from '../../../src/shared/model/causes/call-reports.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 

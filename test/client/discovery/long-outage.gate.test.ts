@@ -3,8 +3,8 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
-import type { InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
-import type { InstanceFilter } from '../../../src/model/service.ts';
+import type { InstanceRecord, WatchEvent } from '../../../src/shared/model/records.ts';
+import type { InstanceFilter } from '../../../src/shared/model/service.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, member, protocols, speak } from '../members.ts';

@@ -5,8 +5,8 @@ import protobuf from 'protobufjs';
 import { expect, onTestFinished, test } from 'vitest';
 import { describeFiles } from '../../../src/api/grpc/file-descriptors.ts';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
-import { registryServiceName, serviceOf } from '../../../src/wire/protocol.ts';
-import { schema } from '../../../src/wire/schema.ts';
+import { registryServiceName, serviceOf } from '../../../src/shared/grpc-messages/protocol.ts';
+import { schema } from '../../../src/shared/grpc-messages/schema.ts';
 import { startGrpc } from '../../api/servers.ts';
 import { freePorts } from '../../harness/cluster.ts';
 

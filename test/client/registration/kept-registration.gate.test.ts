@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type KeptRegistration, RegistryError } from '../../../src/client/index.ts';
-import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/model/records.ts';
-import type { CallOptions } from '../../../src/model/service.ts';
+import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/shared/model/records.ts';
+import type { CallOptions } from '../../../src/shared/model/service.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';

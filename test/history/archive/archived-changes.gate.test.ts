@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
-import type { HistoryQuery } from '../../../src/model/history.ts';
+import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
+import type { HistoryQuery } from '../../../src/shared/model/history.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 const logger = pino({ level: 'silent' });

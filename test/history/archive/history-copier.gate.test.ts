@@ -10,7 +10,7 @@ import { sized } from '../../../src/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/history-copier.ts';
 import { encodeEvents } from '../../../src/history/event-page.ts';
-import type { RegistryEvent } from '../../../src/model/machine.ts';
+import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
 import type { PeerMessage } from '../../../src/transport/transport.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import { listed } from '../../registry/instances.ts';

@@ -15,8 +15,8 @@ import {
   restoreBackup,
 } from '../../../src/member/backup/backup-files.ts';
 import type { Member } from '../../../src/member/member.ts';
-import { problemTextOf } from '../../../src/model/advice/findings.ts';
-import type { WatchEvent } from '../../../src/model/records.ts';
+import { problemTextOf } from '../../../src/shared/model/advice/findings.ts';
+import type { WatchEvent } from '../../../src/shared/model/records.ts';
 import { DurableStorage } from '../../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';

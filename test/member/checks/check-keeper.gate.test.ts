@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { CheckKeeper } from '../../../src/member/checks/check-keeper.ts';
-import type { Check, CheckBody, CheckStatus, ProbeResult } from '../../../src/model/checks/checks.ts';
-import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
-import { parseRegistration, sealed } from '../../../src/model/validation/validation.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
+import type { Check, CheckBody, CheckStatus, ProbeResult } from '../../../src/shared/model/checks/checks.ts';
+import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
+import { parseRegistration, sealed } from '../../../src/shared/model/validation/validation.ts';
 import type { ChecksConfirmed, ConfirmChecks } from '../../../src/transport/transport.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { withOrigin } from '../../../src/member/checks/check-origin.ts';
 import { Probers } from '../../../src/member/checks/probers.ts';
-import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
-import { parseRegistration } from '../../../src/model/validation/validation.ts';
-import { Prober } from '../../../src/probes/prober.ts';
+import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { Prober } from '../../../src/shared/probes/prober.ts';
 import { testContext } from '../test-context.ts';
 
 const leases = Array.from({ length: 3_000 }, (_, i) => 179_843_691_905_106 + i);

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { McpFindingsWriter } from '../../../src/member/checks/tools-update.ts';
-import type { McpFindings } from '../../../src/model/checks/mcp-findings.ts';
-import { maxBytesWithTools } from '../../../src/model/checks/mcp-tools.ts';
-import type { Instance } from '../../../src/model/machine.ts';
-import type { Metadata, Registration } from '../../../src/model/records.ts';
-import { written } from '../../../src/model/stored/logged-registration.ts';
-import { updated } from '../../../src/model/validation/validation.ts';
+import type { McpFindings } from '../../../src/shared/model/checks/mcp-findings.ts';
+import { maxBytesWithTools } from '../../../src/shared/model/checks/mcp-tools.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Metadata, Registration } from '../../../src/shared/model/records.ts';
+import { written } from '../../../src/shared/model/stored/logged-registration.ts';
+import { updated } from '../../../src/shared/model/validation/validation.ts';
 import { registration } from '../../harness/machine-driver.ts';
 
 const hourMs = 3_600_000;

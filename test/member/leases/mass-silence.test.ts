@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { nodeInstanceKey, toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
-import type { Registration } from '../../../src/model/records.ts';
 import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/registry/levels.ts';
+import { nodeInstanceKey, toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import type { Registration } from '../../../src/shared/model/records.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
 import { lockStep } from '../../registry/locks/lock-driver.ts';

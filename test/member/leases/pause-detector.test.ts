@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
 import { PauseDetector } from '../../../src/member/leases/pause-detector.ts';
+import type { Clock } from '../../../src/shared/base/clock.ts';
 
 /** Time and turns of the event loop, which go on only when a test says so. */
 class TurnClock implements Clock {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { parseService } from '../../../src/consul/definitions.ts';
-import { toRegistration } from '../../../src/consul/mapping.ts';
 import type { Member } from '../../../src/member/member.ts';
+import { parseService } from '../../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../../src/shared/consul/mapping.ts';
 import { type Host, Hosts } from '../../simulation/hosts.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { scenarioOf, withLongTicks } from '../../simulation/scenario.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import type { KeyOperation } from '../../../src/model/keys/keys.ts';
 import { type ClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
+import type { KeyOperation } from '../../../src/shared/model/keys/keys.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { Candidates } from '../../registry/locks/candidates.ts';
 import { claimCommand, claimIdOf, sessionRequest } from '../../registry/locks/lock-commands.ts';

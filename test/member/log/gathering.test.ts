@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Backlog } from '../../../src/base/runtime/backlog.ts';
-import { systemClock, systemRandom } from '../../../src/base/runtime/system-facilities.ts';
 import { PendingCalls } from '../../../src/member/log/pending-calls.ts';
+import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
+import { systemClock, systemRandom } from '../../../src/shared/base/runtime/system-facilities.ts';
 
 function start() {
   const position = { leaderId: 'b', isLeader: false, term: 1, appliedIndex: 0, hasLeft: false };

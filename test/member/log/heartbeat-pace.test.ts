@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { HeartbeatBatches } from '../../../src/member/log/heartbeat-batches.ts';
 import { burstCommands, HeartbeatPace, manyLeases, periodMs } from '../../../src/member/log/heartbeat-pace.ts';
 import { maxSenders, SequentialSenders } from '../../../src/member/log/sequential-senders.ts';
-import type { HeartbeatsCommand } from '../../../src/model/machine.ts';
+import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
+import type { HeartbeatsCommand } from '../../../src/shared/model/machine.ts';
 
 const commitMs = 3;
 

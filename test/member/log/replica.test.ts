@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { Replica } from '../../../src/member/log/replica.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import { Raft } from '../../../src/raft/raft.ts';
 import type { HeartbeatRequest } from '../../../src/raft/types.ts';
+import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import type { PeerMessage } from '../../../src/transport/transport.ts';
 import { entriesOf, testConfig } from '../../raft/harness/fixtures.ts';
 import { testContext } from '../test-context.ts';

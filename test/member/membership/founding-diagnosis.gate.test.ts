@@ -4,9 +4,9 @@ import {
   diagnoseWaitingMember,
   type HeardIntroduction,
 } from '../../../src/member/membership/founding-diagnosis.ts';
-import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
-import { codesOf } from '../../model/advice/codes.ts';
+import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
+import { codesOf } from '../../shared/model/advice/codes.ts';
 
 const configured = ['a', 'b', 'c', 'd'];
 const founders = configured.map((id) => ({ id, incarnation: `${id}1` }));

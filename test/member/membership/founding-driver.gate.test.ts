@@ -5,7 +5,7 @@ import { initialMembership } from '../../../src/raft/membership.ts';
 import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
 import type { ConnectionProblem, Transport } from '../../../src/transport/transport.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
-import { codesOf } from '../../model/advice/codes.ts';
+import { codesOf } from '../../shared/model/advice/codes.ts';
 import type { ContextOverrides } from '../test-context.ts';
 import { testContext, testReports } from '../test-context.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { Founding } from '../../../src/member/membership/founding.ts';
 import type { UnconnectedPeer } from '../../../src/member/membership/founding-diagnosis.ts';
-import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { Founder } from '../../../src/raft/types.ts';
+import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
 import type { Introduction } from '../../../src/transport/transport.ts';
-import { codesOf } from '../../model/advice/codes.ts';
+import { codesOf } from '../../shared/model/advice/codes.ts';
 
 const ids = ['a', 'b', 'c'];
 const recentMs = 1_000;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Membership } from '../../../src/raft/types.ts';
-import { codesOf } from '../../model/advice/codes.ts';
+import { codesOf } from '../../shared/model/advice/codes.ts';
 import { SteppingClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import type { LocalRegistry } from '../../../src/member/service/local-registry.ts';
-import { isAlarming, reportEveryMs } from '../../../src/model/causes/call-reports.ts';
+import { isAlarming, reportEveryMs } from '../../../src/shared/model/causes/call-reports.ts';
 import { HandClock } from '../hand-clock.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 

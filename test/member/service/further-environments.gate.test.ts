@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { Environment } from '../../../src/model/records.ts';
-import { markOf, servedAs, servedAsKey } from '../../../src/model/served-as.ts';
+import type { Environment } from '../../../src/shared/model/records.ts';
+import { markOf, servedAs, servedAsKey } from '../../../src/shared/model/served-as.ts';
 import { startMember } from '../../api/dns/dns-member.ts';
 import { call } from '../../harness/rest.ts';
 

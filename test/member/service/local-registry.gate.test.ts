@@ -1,11 +1,11 @@
 import { createHook } from 'node:async_hooks';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { History } from '../../../src/history/history.ts';
-import { GraphMaker } from '../../../src/model/dependency-graph.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
 import { objectCache } from '../../../src/registry/catalog/object-cache.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
+import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
 import { Verdicts } from '../../../src/views/verdict/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { instancesOf } from '../../registry/instances.ts';

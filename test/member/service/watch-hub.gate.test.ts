@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { History } from '../../../src/history/history.ts';
 import { Watch } from '../../../src/member/service/watch.ts';
 import { WatchHub } from '../../../src/member/service/watch-hub.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
-import type { Metadata } from '../../../src/model/records.ts';
+import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
+import type { Metadata } from '../../../src/shared/model/records.ts';
 
 let revision = 0;
 

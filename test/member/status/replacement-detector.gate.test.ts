@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { parseService } from '../../../src/consul/definitions.ts';
-import { toRegistration } from '../../../src/consul/mapping.ts';
 import { ReplacementDetector } from '../../../src/member/status/replacement-detector.ts';
-import type { Instance } from '../../../src/model/machine.ts';
+import { parseService } from '../../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../../src/shared/consul/mapping.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
 import { heapUsed } from '../../garbage.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';

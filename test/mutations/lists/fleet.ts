@@ -105,7 +105,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A mark lacks the environment, so staging handles the calls of production',
-    file: 'src/model/served-as.ts',
+    file: 'src/shared/model/served-as.ts',
     search: 'return environment ?',
     replacement: 'return false ?',
     caughtBy: [calls],
@@ -217,7 +217,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Failing calls in one environment date those in another',
-    file: 'src/model/causes/call-reports.ts',
+    file: 'src/shared/model/causes/call-reports.ts',
     search: 'one.calledIn === other.calledIn',
     replacement: 'true',
     caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'another environment' }],

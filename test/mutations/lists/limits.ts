@@ -31,7 +31,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A web page under a name of its own can write to a member',
-    file: 'src/listeners/host-check.ts',
+    file: 'src/shared/listeners/host-check.ts',
     search: 'headers.origin !== undefined && !safeMethods.has(method)',
     replacement: 'false',
     caughtBy: [{ test: 'test/api/host-check.gate.test.ts', named: 'rejects the writes of pages' }],
@@ -39,7 +39,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A web page under a name of its own can read from a member on loopback',
-    file: 'src/listeners/host-check.ts',
+    file: 'src/shared/listeners/host-check.ts',
     search: 'if (isWriteOfPage || this.#isOnLoopback)',
     replacement: 'if (isWriteOfPage)',
     caughtBy: [{ test: 'test/api/host-check.gate.test.ts', named: 'rejects reads and writes under' }],
@@ -228,7 +228,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Half of the heap may be full of registrations, and restoring a snapshot needs it twice',
-    file: 'src/base/runtime/memory-budget.ts',
+    file: 'src/shared/base/runtime/memory-budget.ts',
     search: 'heapBytes / 8) / 4)',
     replacement: 'heapLimitBytes / 8) / 2)',
     caughtBy: [{ test: 'test/member/log/quotas.test.ts', named: 'the memory of the smallest member decides' }],
@@ -407,10 +407,10 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Lanes take turns piece by piece, so received bytes and closed connections pile up beside slices',
-    file: 'src/base/runtime/scheduler.ts',
+    file: 'src/shared/base/runtime/scheduler.ts',
     search: '.sort((a, b) => a.usedMs - b.usedMs)',
     replacement: '',
-    caughtBy: [{ test: 'test/base/runtime/scheduler.gate.test.ts', named: 'is shared by time' }],
+    caughtBy: [{ test: 'test/shared/base/runtime/scheduler.gate.test.ts', named: 'is shared by time' }],
   },
   {
     problem: null,

@@ -705,7 +705,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that starts while no name server responds is blocked for minutes',
-    file: 'src/base/runtime/open-files.ts',
+    file: 'src/shared/base/runtime/open-files.ts',
     search: 'excludeNetwork: true',
     replacement: 'excludeNetwork: false',
     caughtBy: [

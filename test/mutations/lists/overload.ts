@@ -3,14 +3,14 @@ import type { Mutation } from '../mutation.ts';
 const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
 const slowDisks = { simulatorSeeds: 20, world: 'slow-disk' } as const;
 const slowFollower = { test: 'test/member/leases/slow-follower.test.ts' };
-const backlog = { test: 'test/base/runtime/backlog.gate.test.ts' };
+const backlog = { test: 'test/shared/base/runtime/backlog.gate.test.ts' };
 
 /** Heartbeats that wait before the log. */
 export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The lease clock runs while heartbeats wait before the log',
-    file: 'src/base/runtime/backlog.ts',
+    file: 'src/shared/base/runtime/backlog.ts',
     search: 'if (this.#awaitedLines.size === 0) this.#beginRound();',
     replacement: 'if (this.#awaitedLines.size >= 0) this.#beginRound();',
     caughtBy: [backlog, simulator],
@@ -34,7 +34,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One client stops the lease clock with its own queue',
-    file: 'src/base/runtime/backlog.ts',
+    file: 'src/shared/base/runtime/backlog.ts',
     search: ' || line.allowance <= 0',
     replacement: '',
     caughtBy: [backlog, simulator],
@@ -42,7 +42,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One client holds all expiry by giving up its requests',
-    file: 'src/base/runtime/backlog.ts',
+    file: 'src/shared/base/runtime/backlog.ts',
     search: '> overloadedMs) this.lost()',
     replacement: '> 0) this.lost()',
     caughtBy: [backlog, simulator],

@@ -24,7 +24,7 @@ export const previewMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A tag with the form of a preview finds all instances of staging',
-    file: 'src/model/selector/selector.ts',
+    file: 'src/shared/model/selector/selector.ts',
     search: 'hasLabel(instance, preview)',
     replacement: 'instance.registration.metadata.environment === preview',
     caughtBy: [{ test: ofLabels, named: 'a tag with the form of a preview stays a tag' }],

@@ -7,7 +7,7 @@ export const regionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A tag stands in for the environment, so production fails over to staging and not to its peer region',
-    file: 'src/model/selector/selector.ts',
+    file: 'src/shared/model/selector/selector.ts',
     search: 'environment !== undefined && wanted.some((each) => each !== environment)',
     replacement: 'false',
     caughtBy: [
@@ -17,7 +17,7 @@ export const regionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A default watch shows the copies from other regions',
-    file: 'src/model/queries/filters.ts',
+    file: 'src/shared/model/queries/filters.ts',
     search: 'if (!isInDatacenter(registration, filter)) return false;',
     replacement: '',
     caughtBy: [simulator],

@@ -15,7 +15,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance that drains counts towards min_up, so two drains use the same spare instance',
-    file: 'src/model/traffic.ts',
+    file: 'src/shared/model/traffic.ts',
     search: 'draining: { serves: false, countsTowardsMinimum: false',
     replacement: 'draining: { serves: false, countsTowardsMinimum: true',
     caughtBy: [
@@ -26,7 +26,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'After a restart of the registry, all presumed instances can be drained at once',
-    file: 'src/model/drains/guard.ts',
+    file: 'src/shared/model/drains/guard.ts',
     search: "!standingOf(instance).hasFailed && health !== 'unchecked'",
     replacement: "health === 'up'",
     caughtBy: [{ simulatorSeeds: 10, world: 'drains' }],
@@ -184,7 +184,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 38,
     title: 'A change is turned into an event for each watcher anew',
-    file: 'src/base/memoize.ts',
+    file: 'src/shared/base/memoize.ts',
     search: 'let made = memory.get(key);',
     replacement: 'let made: V | undefined;',
     caughtBy: [{ test: 'test/history/watching.gate.test.ts' }],
@@ -250,18 +250,18 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The end of a registration is shared without what else stands in it',
-    file: 'src/model/stored/metadata-interner.ts',
+    file: 'src/shared/model/stored/metadata-interner.ts',
     search: 'Object.keys(others).length > 0',
     replacement: '!others',
-    caughtBy: [{ test: 'test/model/stored/metadata-interner.gate.test.ts' }],
+    caughtBy: [{ test: 'test/shared/model/stored/metadata-interner.gate.test.ts' }],
   },
   {
     problem: null,
     title: 'What is remembered to save time grows without end',
-    file: 'src/base/recent-map.ts',
+    file: 'src/shared/base/recent-map.ts',
     search: 'this.#newerWeight + weight > this.#half',
     replacement: 'this.#newerWeight < 0',
-    caughtBy: [{ test: 'test/base/recent-map.gate.test.ts' }],
+    caughtBy: [{ test: 'test/shared/base/recent-map.gate.test.ts' }],
   },
   {
     problem: null,

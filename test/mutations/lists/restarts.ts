@@ -9,15 +9,15 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The guard of a drain counts the instances of other environments',
-    file: 'src/model/drains/guard.ts',
+    file: 'src/shared/model/drains/guard.ts',
     search: 'instances.filter((each) => isLocalIn(each, environment))',
     replacement: 'instances.filter(isLocal)',
-    caughtBy: [{ test: 'test/model/drains/guard.gate.test.ts' }],
+    caughtBy: [{ test: 'test/shared/model/drains/guard.gate.test.ts' }],
   },
   {
     problem: null,
     title: 'Peers behind a load balancer are taken for dead ids',
-    file: 'src/model/drains/servers.ts',
+    file: 'src/shared/model/drains/servers.ts',
     search: 'life.fromMs <= untilMs || ',
     replacement: '',
     caughtBy: [{ test: 'test/registry/drains/servers.gate.test.ts' }],
@@ -57,7 +57,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A short failure lets a new restart pass as a repair',
-    file: 'src/model/drains/short-failures.ts',
+    file: 'src/shared/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs >= 0',
     caughtBy: [{ test: 'test/registry/drains/turns.gate.test.ts' }],
@@ -65,7 +65,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all failed cannot be repaired',
-    file: 'src/model/drains/short-failures.ts',
+    file: 'src/shared/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs < 0',
     caughtBy: story('repair'),

@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { version } from '../../../src/base/runtime/version.ts';
+import { version } from '../../../src/shared/base/runtime/version.ts';
 import { commandsUnder, yamlUnder } from '../../docs/chart-examples.ts';
 import { projectDirectory } from '../../harness/docker-commands.ts';
 import { commitOfLevelTwelve } from '../released-programs.ts';

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import type { ClusterStatus } from '../../../src/model/service.ts';
+import type { ClusterStatus } from '../../../src/shared/model/service.ts';
 import { clusterSecret, fastProgram } from '../../harness/cluster.ts';
 import { registration } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { buildDebianPackage } from '../../../scripts/release/linux/packages.ts';
-import { version } from '../../../src/base/runtime/version.ts';
+import { version } from '../../../src/shared/base/runtime/version.ts';
 import { withSetup } from './clusters.ts';
 import { type System, Systems, whyNoSystems } from './systems.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Explanation } from '../../../src/model/causes/explanation.ts';
+import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
 import { canMakeHosts, type Daemon, Network } from '../host-agent/network.ts';
 import { manifest } from '../host-agent/registries.ts';

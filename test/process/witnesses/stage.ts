@@ -1,5 +1,5 @@
 import { delimiter, join } from 'node:path';
-import type { Explanation } from '../../../src/model/causes/explanation.ts';
+import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import { fastProgram } from '../../harness/cluster.ts';
 import { httpLibraries } from '../../harness/http-libraries.ts';
 import { projectDirectory } from '../../harness/python.ts';

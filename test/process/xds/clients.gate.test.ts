@@ -6,7 +6,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { WatcherRecord } from '../../../src/model/overview.ts';
+import type { WatcherRecord } from '../../../src/shared/model/overview.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';

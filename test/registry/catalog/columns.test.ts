@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
-import type { Registration } from '../../../src/model/records.ts';
 import { type Cacheable, neverRead, ObjectCache } from '../../../src/registry/catalog/object-cache.ts';
 import { PackedRegistration } from '../../../src/registry/catalog/packed-registration.ts';
 import { columnsLevel, latestLevel } from '../../../src/registry/levels.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import type { Registration } from '../../../src/shared/model/records.ts';
 import { checkInvariants } from '../../harness/invariants.ts';
 import {
   bytesOf,

@@ -1,8 +1,8 @@
 /** The guard of drains decides by `PackedRegistration.consulName`, so these results change only with a feature level. */
 
 import { expect, test, vi } from 'vitest';
-import { registrationFromJson } from '../../../src/model/stored/logged-registration.ts';
 import { type PackedRegistration, pack } from '../../../src/registry/catalog/packed-registration.ts';
+import { registrationFromJson } from '../../../src/shared/model/stored/logged-registration.ts';
 
 const head = { name: 'pay-api', id: 'east-1', version: '1.0.0', interfaces: { CLI: 'pay' } };
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { Instance } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
 import { captureOf, instancesIn } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { instancesOf, listed } from '../instances.ts';

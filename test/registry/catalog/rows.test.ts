@@ -1,12 +1,12 @@
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { isStatusOnly } from '../../../src/history/watching.ts';
-import type { RegistrationHeader } from '../../../src/model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { LeaseTable } from '../../../src/registry/catalog/lease-table.ts';
 import { instanceOf, pack } from '../../../src/registry/catalog/packed-registration.ts';
 import type { Profile } from '../../../src/registry/catalog/profiles.ts';
 import { Rows } from '../../../src/registry/catalog/rows.ts';
+import type { RegistrationHeader } from '../../../src/shared/model/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { registration } from '../../harness/machine-driver.ts';
 
 const plain: Instance = {

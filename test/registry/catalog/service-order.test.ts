@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { ApplyOutcome } from '../../../src/model/machine.ts';
 import { serviceOrderLevel } from '../../../src/registry/levels.ts';
+import type { ApplyOutcome } from '../../../src/shared/model/machine.ts';
 import { captureOf, MachineDriver, throughSnapshot } from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../sources/source-commands.ts';
 

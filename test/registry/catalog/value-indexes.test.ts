@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { matchesAs } from '../../../src/model/queries/filters.ts';
-import type { Environment, Registration } from '../../../src/model/records.ts';
-import type { InstanceFilter } from '../../../src/model/service.ts';
 import { pack } from '../../../src/registry/catalog/packed-registration.ts';
 import { Postings } from '../../../src/registry/catalog/postings.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
+import { matchesAs } from '../../../src/shared/model/queries/filters.ts';
+import type { Environment, Registration } from '../../../src/shared/model/records.ts';
+import type { InstanceFilter } from '../../../src/shared/model/service.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';

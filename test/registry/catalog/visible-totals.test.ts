@@ -1,10 +1,10 @@
 /** A list counts its visible instances by service, without a scan. Its pages must equal those of a catalog without the others. */
 
 import { expect, test } from 'vitest';
-import type { Environment } from '../../../src/model/records.ts';
-import type { InstanceFilter, InstanceKey } from '../../../src/model/service.ts';
-import { defaultVisibility, naming, type Visibility, withVisibility } from '../../../src/model/visibility.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
+import type { Environment } from '../../../src/shared/model/records.ts';
+import type { InstanceFilter, InstanceKey } from '../../../src/shared/model/service.ts';
+import { defaultVisibility, naming, type Visibility, withVisibility } from '../../../src/shared/model/visibility.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { listed } from '../instances.ts';
 

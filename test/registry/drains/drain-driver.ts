@@ -1,13 +1,13 @@
 import { expect } from 'vitest';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
-import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
-import { shortfallText } from '../../../src/model/drains/refusal.ts';
-import type { RestartRun } from '../../../src/model/drains/runs.ts';
-import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../src/model/machine.ts';
-import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
-import { agentService } from '../../../src/model/nodes/nodes.ts';
-import type { MaintenanceUpdate, Registration } from '../../../src/model/records.ts';
 import type { RegistryLimits } from '../../../src/registry/memories.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import { completeChecks } from '../../../src/shared/model/checks/check-schemas.ts';
+import { shortfallText } from '../../../src/shared/model/drains/refusal.ts';
+import type { RestartRun } from '../../../src/shared/model/drains/runs.ts';
+import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../src/shared/model/machine.ts';
+import type { HostedCheck } from '../../../src/shared/model/nodes/hosted.ts';
+import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
+import type { MaintenanceUpdate, Registration } from '../../../src/shared/model/records.ts';
 import { entry, hashOf, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
 type Update = Omit<MaintenanceUpdate, 'name' | 'id'> & { readonly within?: readonly string[] };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isRestartOverdue } from '../../../src/model/drains/drained-instance.ts';
+import { isRestartOverdue } from '../../../src/shared/model/drains/drained-instance.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 const busy = /^Another run has been restarting web-1 since 2023-/;

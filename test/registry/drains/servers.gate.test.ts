@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { shortfallOf } from '../../../src/model/drains/guard.ts';
-import type { Instance } from '../../../src/model/machine.ts';
-import type { Metadata } from '../../../src/model/records.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { serversLevel } from '../../../src/registry/levels.ts';
+import { shortfallOf } from '../../../src/shared/model/drains/guard.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Metadata } from '../../../src/shared/model/records.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';

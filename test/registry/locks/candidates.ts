@@ -1,7 +1,7 @@
-import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
-import type { Registration } from '../../../src/model/records.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { RegistryState } from '../../../src/registry/registry-state.ts';
+import type { ApplyOutcome, Instance } from '../../../src/shared/model/machine.ts';
+import type { Registration } from '../../../src/shared/model/records.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 /** A state machine with the candidates `a`, `b` and `c` of the service `billing`, of which `a` leads. */

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import { maxClaims, maxClaimsPerLock } from '../../../src/model/locks/locks.ts';
-import type { Command } from '../../../src/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
+import { maxClaims, maxClaimsPerLock } from '../../../src/shared/model/locks/locks.ts';
+import type { Command } from '../../../src/shared/model/machine.ts';
 import { bytesOf, captureOf, decodeCapture, entry, MachineDriver, stateOf } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';

@@ -1,8 +1,8 @@
-import type { KeyEntry, KeyOperation } from '../../../src/model/keys/keys.ts';
-import type { SessionRequest } from '../../../src/model/keys/sessions.ts';
-import type { ClaimLockCommand } from '../../../src/model/leases/lease-commands.ts';
-import type { CommandResult } from '../../../src/model/machine.ts';
 import { locksLevel } from '../../../src/registry/levels.ts';
+import type { KeyEntry, KeyOperation } from '../../../src/shared/model/keys/keys.ts';
+import type { SessionRequest } from '../../../src/shared/model/keys/sessions.ts';
+import type { ClaimLockCommand } from '../../../src/shared/model/leases/lease-commands.ts';
+import type { CommandResult } from '../../../src/shared/model/machine.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 

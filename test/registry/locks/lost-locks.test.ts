@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { maxSessions } from '../../../src/model/keys/sessions.ts';
 import { lostLockBytesLevel } from '../../../src/registry/levels.ts';
 import { LostLocks, maxLostLockBytes } from '../../../src/registry/locks/lost-locks.ts';
+import { maxSessions } from '../../../src/shared/model/keys/sessions.ts';
 import { hashOf, throughSnapshot } from '../../harness/machine-driver.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';
 

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { inOneGo, slice } from '../../../src/base/slices.ts';
-import type { Command } from '../../../src/model/machine.ts';
-import type { ChangeSourceCommand } from '../../../src/model/sources/source-commands.ts';
-import { asCopy } from '../../../src/model/sources/source-puts.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { copiedDependenciesLevel, sourcesLevel } from '../../../src/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../../src/registry/sources/source-table.ts';
+import { inOneGo, slice } from '../../../src/shared/base/slices.ts';
+import type { Command } from '../../../src/shared/model/machine.ts';
+import type { ChangeSourceCommand } from '../../../src/shared/model/sources/source-commands.ts';
+import { asCopy } from '../../../src/shared/model/sources/source-puts.ts';
 import {
   bytesOf,
   captureOf,

@@ -1,8 +1,12 @@
 /** Builds the commands for sources, with defaults for everything that a test does not name. */
 
-import type { ChangeSourceCommand, OpenSourceCommand, SourcePut } from '../../../src/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
+import type {
+  ChangeSourceCommand,
+  OpenSourceCommand,
+  SourcePut,
+} from '../../../src/shared/model/sources/source-commands.ts';
+import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../src/shared/model/sources/sources.ts';
 
 export function opening(name: string, changes: Partial<OpenSourceCommand> = {}): OpenSourceCommand {
   const holder = { holder: 'sync-1', holderId: 'first' };

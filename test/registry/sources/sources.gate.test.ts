@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { reasonOf } from '../../../src/history/change-reasons.ts';
-import type { Command } from '../../../src/model/machine.ts';
-import type { ChangeSourceCommand } from '../../../src/model/sources/source-commands.ts';
-import { maxSources } from '../../../src/model/sources/sources.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { sourcesLevel } from '../../../src/registry/levels.ts';
+import type { Command } from '../../../src/shared/model/machine.ts';
+import type { ChangeSourceCommand } from '../../../src/shared/model/sources/source-commands.ts';
+import { maxSources } from '../../../src/shared/model/sources/sources.ts';
 import {
   captureOf,
   entry,

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { gatewayMethods } from '../../../src/api/grpc/gateway-service.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { DecodedServices } from '../../../src/server/gateway/decoded-services.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { messageOf } from '../../../src/wire/protocol.ts';
 import { useIdleClock } from '../../client/idle-clock.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 

@@ -1,6 +1,6 @@
 import { request } from 'node:http';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { ServedOptions } from '../../../src/model/service.ts';
+import type { ServedOptions } from '../../../src/shared/model/service.ts';
 import { startInFront, startInside } from '../../api/servers.ts';
 
 // Only Linux has further loopback addresses by default.

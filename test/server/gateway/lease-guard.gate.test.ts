@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import type { Instance } from '../../../src/model/machine.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
+import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 

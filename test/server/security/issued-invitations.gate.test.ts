@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Identity } from '../../../src/api/access/identity.ts';
-import type { AuditNote } from '../../../src/model/access/audit.ts';
-import type { StoredToken } from '../../../src/model/tokens.ts';
 import { IssuedInvitations } from '../../../src/server/security/issued-invitations.ts';
+import type { AuditNote } from '../../../src/shared/model/access/audit.ts';
+import type { StoredToken } from '../../../src/shared/model/tokens.ts';
 import { PeerListener } from '../../../src/transport/grpc/peer-listener.ts';
 import { Invitations, redeem } from '../../../src/transport/tls/invitations.ts';
 import { peerTls } from '../../../src/transport/tls/peer-tls.ts';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import type { SignInAttempt } from '../../../src/model/access/sign-in.ts';
+import type { SignInAttempt } from '../../../src/shared/model/access/sign-in.ts';
 import { freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { ca, startSecured } from '../security/secured.ts';

@@ -3,14 +3,14 @@ import { respond } from '../../../src/api/dns/responder.ts';
 import { statusOf } from '../../../src/api/error-table.ts';
 import type { Permissions, Services } from '../../../src/api/operation-context.ts';
 import { ConsulAgent } from '../../../src/api/operations/consul-agent.ts';
-import { dnsQueryPath } from '../../../src/listeners/agent-protocol.ts';
-import { encodeResponse, type Query, readQuery } from '../../../src/listeners/dns-packets.ts';
 import type { Member } from '../../../src/member/member.ts';
-import type { ListingScope, ListingView } from '../../../src/model/compat.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import { hostedParameter, hostedPath } from '../../../src/model/nodes/hosted.ts';
-import { parseHostedInstance } from '../../../src/model/nodes/hosted-request.ts';
-import type { ServedOptions } from '../../../src/model/service.ts';
+import { dnsQueryPath } from '../../../src/shared/listeners/agent-protocol.ts';
+import { encodeResponse, type Query, readQuery } from '../../../src/shared/listeners/dns-packets.ts';
+import type { ListingScope, ListingView } from '../../../src/shared/model/compat.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { hostedParameter, hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
+import { parseHostedInstance } from '../../../src/shared/model/nodes/hosted-request.ts';
+import type { ServedOptions } from '../../../src/shared/model/service.ts';
 
 export interface ApiResponse {
   readonly status: number;

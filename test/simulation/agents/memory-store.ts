@@ -1,6 +1,6 @@
 import type { SavedAnswer } from '../../../src/agent/memory/answer-file.ts';
 import type { MemoryStore } from '../../../src/agent/memory/memory-store.ts';
-import type { ClientPartition } from '../../../src/model/client-partition.ts';
+import type { ClientPartition } from '../../../src/shared/model/client-partition.ts';
 
 /** Stands for the files in which an agent keeps its remembered answers. */
 export function simulatedMemoryStore(): MemoryStore {

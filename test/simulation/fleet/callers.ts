@@ -6,8 +6,8 @@ import { findingCandidates, type Group, grouping } from '../../../src/api/xds/gr
 import { matcherOfName, parseXdsName, type XdsName } from '../../../src/api/xds/names.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { Member } from '../../../src/member/member.ts';
-import type { ListingView } from '../../../src/model/compat.ts';
-import type { InstanceRecord } from '../../../src/model/records.ts';
+import type { ListingView } from '../../../src/shared/model/compat.ts';
+import type { InstanceRecord } from '../../../src/shared/model/records.ts';
 import { datacenter, resolveAt } from '../agents/member-api.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';

@@ -1,5 +1,5 @@
 import type { Member } from '../../../src/member/member.ts';
-import type { Probes } from '../../../src/model/checks/probes.ts';
+import type { Probes } from '../../../src/shared/model/checks/probes.ts';
 import { type Host, Hosts } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { type Scenario, scenarioOf } from '../scenario.ts';

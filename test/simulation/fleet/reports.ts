@@ -3,13 +3,13 @@
 import { readProblems } from '../../../src/api/mcp/problems.ts';
 import type { McpReader } from '../../../src/api/mcp/reader.ts';
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { problemsIn } from '../../../src/cli/terminal/verdicts.ts';
 import type { Member } from '../../../src/member/member.ts';
-import type { Explanation } from '../../../src/model/causes/explanation.ts';
-import type { Overview } from '../../../src/model/overview.ts';
-import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
+import type { Overview } from '../../../src/shared/model/overview.ts';
+import type { EnvironmentVerdict, Verdict } from '../../../src/shared/model/verdict.ts';
 import { impactOf } from '../../../src/ui/pages/problem-summary.ts';
 import type { Service } from './day.ts';
 import type { Place } from './truth.ts';

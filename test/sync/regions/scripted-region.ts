@@ -1,7 +1,7 @@
 import { sleep } from '../../../src/client/calls/facilities.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
-import type { ClusterStatus } from '../../../src/model/service.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { ChangeEvent, InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { ClusterStatus } from '../../../src/shared/model/service.ts';
 import type { RegionCalls } from '../../../src/sync/regions/region-follower.ts';
 import { facilities, read } from '../local-registry.ts';
 

@@ -1,5 +1,5 @@
 import { CallReportStore } from '../../../src/history/call-report-store.ts';
-import type { InstanceCalls } from '../../../src/model/causes/call-reports.ts';
+import type { InstanceCalls } from '../../../src/shared/model/causes/call-reports.ts';
 import type { Records } from '../../../src/views/verdict/index.ts';
 import { World } from './world.ts';
 

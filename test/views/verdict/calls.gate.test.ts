@@ -2,14 +2,14 @@ import { Registry } from 'prom-client';
 import { beforeEach, expect, test } from 'vitest';
 import { verdictBeside } from '../../../src/api/mcp/verdicts.ts';
 import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
-import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
-import { serves } from '../../../src/model/verdict.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
+import type { CallFailure } from '../../../src/shared/model/causes/call-reports.ts';
+import { serves } from '../../../src/shared/model/verdict.ts';
 import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
-import { messageOf } from '../../../src/wire/protocol.ts';
 import { CalledWorld } from './called-world.ts';
 import { readsOf, whyOf } from './reporters.ts';
 

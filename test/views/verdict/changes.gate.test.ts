@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { callTool, readsOf } from './reporters.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
-import { serves, verdictFor, withoutPreviews } from '../../../src/model/verdict.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { serves, verdictFor, withoutPreviews } from '../../../src/shared/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
 import { isLongRun } from '../../long-run.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
-import { serves, verdictFor } from '../../../src/model/verdict.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { serves, verdictFor } from '../../../src/shared/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { readsOf } from './reporters.ts';
 import { World } from './world.ts';

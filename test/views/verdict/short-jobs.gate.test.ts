@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { World } from './world.ts';
 

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../src/cli/commands/instances/drain.ts';
-import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { verdictFor, verdictText } from '../../../src/shared/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { readsOf } from './reporters.ts';

@@ -1,11 +1,11 @@
 import { expect } from 'vitest';
-import type { Cause } from '../../../src/model/causes/explanation.ts';
-import type { Instance } from '../../../src/model/machine.ts';
-import type { Environment } from '../../../src/model/records.ts';
-import type { ChangeSourceCommand } from '../../../src/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
-import { isTakenAsUp } from '../../../src/model/traffic.ts';
+import type { Cause } from '../../../src/shared/model/causes/explanation.ts';
+import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Environment } from '../../../src/shared/model/records.ts';
+import type { ChangeSourceCommand } from '../../../src/shared/model/sources/source-commands.ts';
+import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../src/shared/model/sources/sources.ts';
+import { isTakenAsUp } from '../../../src/shared/model/traffic.ts';
 import type { Records } from '../../../src/views/verdict/index.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';

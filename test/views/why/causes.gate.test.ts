@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { Cause } from '../../../src/model/causes/explanation.ts';
+import type { Cause } from '../../../src/shared/model/causes/explanation.ts';
 import { Incidents } from '../../harness/incidents.ts';
 
 let stage: Incidents;

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
-import type { ServiceFact } from '../../../src/model/causes/service-facts.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
+import type { ServiceFact } from '../../../src/shared/model/causes/service-facts.ts';
 import { impactOf } from '../../../src/ui/pages/problem-summary.ts';
 import { shownVerdict } from '../../../src/ui/parts/shown-verdict.ts';
-import { messageOf } from '../../../src/wire/protocol.ts';
 import { CalledWorld, type Traffic } from '../verdict/called-world.ts';
 import { readsOf, whyOf } from '../verdict/reporters.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { WhyQuery } from '../../../src/model/causes/explanation.ts';
 import { mergedElectionsLevel } from '../../../src/registry/levels.ts';
+import type { WhyQuery } from '../../../src/shared/model/causes/explanation.ts';
 import { Incidents } from '../../harness/incidents.ts';
 
 const role = { candidate: true };

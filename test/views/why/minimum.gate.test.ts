@@ -1,12 +1,12 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import type { CommandIo } from '../../../src/cli/terminal/command-io.ts';
 import { renderHistory } from '../../../src/cli/terminal/history-table.ts';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import { describingChanges } from '../../../src/history/past-changes.ts';
-import type { RegistryEvent } from '../../../src/model/machine.ts';
-import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
+import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';

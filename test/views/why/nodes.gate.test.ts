@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import { reasonOf } from '../../../src/history/change-reasons.ts';
-import type { HostedCheck, HostedInstance } from '../../../src/model/nodes/hosted.ts';
-import { agentCheckId, agentService } from '../../../src/model/nodes/nodes.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import type { HostedCheck, HostedInstance } from '../../../src/shared/model/nodes/hosted.ts';
+import { agentCheckId, agentService } from '../../../src/shared/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { searching } from '../../../src/views/search.ts';
 import { Incidents } from '../../harness/incidents.ts';

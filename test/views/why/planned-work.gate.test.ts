@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
-import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
-import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
-import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
-import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
+import type { HostedCheck } from '../../../src/shared/model/nodes/hosted.ts';
+import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
 import { registration } from '../../harness/machine-driver.ts';

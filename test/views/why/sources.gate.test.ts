@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
-import type { Cause } from '../../../src/model/causes/explanation.ts';
-import type { ChangeSourceCommand } from '../../../src/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import type { Cause } from '../../../src/shared/model/causes/explanation.ts';
+import type { ChangeSourceCommand } from '../../../src/shared/model/sources/source-commands.ts';
+import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../src/shared/model/sources/sources.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';

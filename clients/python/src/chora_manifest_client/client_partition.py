@@ -1,7 +1,7 @@
 """A cache that could not reach the registry must assume that its services could not either.
 
 So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
-too. ``src/model/client-partition.ts`` has the same rule for TypeScript, and both pass
+too. ``src/shared/model/client-partition.ts`` has the same rule for TypeScript, and both pass
 ``test/client-cases/client-partition-cases.json``.
 """
 
@@ -20,7 +20,7 @@ _SHORTEST_SECONDS = 5.0
 #: be one whose failure has not arrived yet.
 _CATCH_UP_SECONDS = 1.0
 
-#: These outputs of checks never change. ``silenceOutputs`` in ``src/model/checks/checks.ts`` defines them.
+#: These outputs of checks never change. ``silenceOutputs`` in ``src/shared/model/checks/checks.ts`` defines them.
 _TTL_EXPIRED = "TTL expired"
 _UNREACHED = ("No connection within", "No route to the host", "No route to the network")
 

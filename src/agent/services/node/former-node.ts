@@ -1,7 +1,7 @@
-import { jittered } from '../../../base/backoff.ts';
 import type { Facilities } from '../../../client/calls/facilities.ts';
-import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
-import type { HeartbeatTarget } from '../../../model/records.ts';
+import { jittered } from '../../../shared/base/backoff.ts';
+import { nodeHeartbeatSeconds } from '../../../shared/model/nodes/node-times.ts';
+import type { HeartbeatTarget } from '../../../shared/model/records.ts';
 import { type MemberCalls, RefusalError } from '../member-calls.ts';
 import type { HostLog } from '../problems.ts';
 

@@ -1,9 +1,9 @@
 /** This file parses the body of `PUT /v1/txn`. Its errors never quote a value, because values can be secrets. */
 
-import { invalid } from '../../../consul/fields.ts';
-import { refuseOtherNamespace } from '../../../consul/namespaces.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../model/keys/keys.ts';
+import { invalid } from '../../../shared/consul/fields.ts';
+import { refuseOtherNamespace } from '../../../shared/consul/namespaces.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../shared/model/keys/keys.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
 
 /** The longest value fits into a body of this size, although base64 makes it a third longer. */

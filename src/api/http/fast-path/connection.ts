@@ -1,9 +1,9 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import { andThen, type Eventually } from '../../../base/eventually.ts';
-import { returnBuffer } from '../../../base/runtime/response-buffers.ts';
-import { processScheduler } from '../../../base/runtime/scheduler.ts';
+import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
+import { returnBuffer } from '../../../shared/base/runtime/response-buffers.ts';
+import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { longBytes } from '../../admission/budget.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held } from '../../admission/held-memory.ts';

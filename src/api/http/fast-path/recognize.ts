@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { memoize } from '../../../base/memoize.ts';
-import { RecentTexts } from '../../../base/recent-map.ts';
-import { detached } from '../../../base/text/own-copy.ts';
-import { forwardingNodeHeader } from '../../../listeners/agent-protocol.ts';
+import { memoize } from '../../../shared/base/memoize.ts';
+import { RecentTexts } from '../../../shared/base/recent-map.ts';
+import { detached } from '../../../shared/base/text/own-copy.ts';
+import { forwardingNodeHeader } from '../../../shared/listeners/agent-protocol.ts';
 import type { EndpointSpec, RoutePath, RouteTable } from '../route.ts';
 
 const maxHeadBytes = 2_048;

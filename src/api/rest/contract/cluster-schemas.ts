@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import type { InvitationList, InvitationRecord } from '../../../model/access/invitations.ts';
-import type { Finding } from '../../../model/advice/findings.ts';
-import { findingCodes } from '../../../model/advice/sentences.ts';
-import { byFigure, type FigureHistory, type MemberFigures } from '../../../model/figures.ts';
-import { memberRoles } from '../../../model/member-role.ts';
-import type { WatcherRecord } from '../../../model/overview.ts';
-import type { ClusterStatus, HealthReport, MemberStatus } from '../../../model/service.ts';
+import type { InvitationList, InvitationRecord } from '../../../shared/model/access/invitations.ts';
+import type { Finding } from '../../../shared/model/advice/findings.ts';
+import { findingCodes } from '../../../shared/model/advice/sentences.ts';
+import { byFigure, type FigureHistory, type MemberFigures } from '../../../shared/model/figures.ts';
+import { memberRoles } from '../../../shared/model/member-role.ts';
+import type { WatcherRecord } from '../../../shared/model/overview.ts';
+import type { ClusterStatus, HealthReport, MemberStatus } from '../../../shared/model/service.ts';
 import type { Invitation } from '../../api-options.ts';
 import { invitationRequest } from '../../operator-requests.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';

@@ -1,9 +1,9 @@
-import type { Explanation } from '../../../model/causes/explanation.ts';
-import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
-import type { NodeMaintenanceResult } from '../../../model/drains/node-drains.ts';
-import { byFigure, type FigureHistory } from '../../../model/figures.ts';
-import type { HistoryPage } from '../../../model/history.ts';
-import type { Overview, SearchHit } from '../../../model/overview.ts';
+import type { Explanation } from '../../../shared/model/causes/explanation.ts';
+import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../../shared/model/drains/node-drains.ts';
+import { byFigure, type FigureHistory } from '../../../shared/model/figures.ts';
+import type { HistoryPage } from '../../../shared/model/history.ts';
+import type { Overview, SearchHit } from '../../../shared/model/overview.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -11,8 +11,8 @@ import type {
   InstanceRecord,
   MaintenanceResult,
   RegistrationResult,
-} from '../../../model/records.ts';
-import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../model/service.ts';
+} from '../../../shared/model/records.ts';
+import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../shared/model/service.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { lockExamples } from './lock-schemas.ts';
 import { sourceExamples } from './source-schemas.ts';

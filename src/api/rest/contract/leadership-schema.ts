@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { Leadership } from '../../../model/causes/explanation.ts';
+import type { Leadership } from '../../../shared/model/causes/explanation.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const leadership = fieldsOf<Leadership>()({

@@ -1,8 +1,8 @@
 /** This file declares the endpoints of locks. */
 
-import { claimId, knownClaimState, locksCursor } from '../../../model/locks/lock-requests.ts';
-import { querySchemas } from '../../../model/queries/query-schemas.ts';
-import { serviceName } from '../../../model/validation/registration-schemas.ts';
+import { claimId, knownClaimState, locksCursor } from '../../../shared/model/locks/lock-requests.ts';
+import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
+import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
 import { type ApiEndpoint, type OwnParameter, responding } from './endpoint.ts';
 

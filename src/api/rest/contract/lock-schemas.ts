@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { claimBody, revocationBody } from '../../../model/locks/lock-requests.ts';
-import type { ClaimRecord, LockHolder, LockRecord, LocksPage } from '../../../model/locks/locks.ts';
-import { longEnvironmentName } from '../../../model/validation/registration-schemas.ts';
+import { claimBody, revocationBody } from '../../../shared/model/locks/lock-requests.ts';
+import type { ClaimRecord, LockHolder, LockRecord, LocksPage } from '../../../shared/model/locks/locks.ts';
+import { longEnvironmentName } from '../../../shared/model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const ofLock = {

@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { nodeMaintenanceBody } from '../../../model/drains/node-request.ts';
-import { defaultLimit } from '../../../model/queries/queries.ts';
-import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
-import { querySchemas } from '../../../model/queries/query-schemas.ts';
-import { instanceId, leaseId, reason, serviceName } from '../../../model/validation/registration-schemas.ts';
-import { tokenName } from '../../../model/validation/token-request.ts';
+import { nodeMaintenanceBody } from '../../../shared/model/drains/node-request.ts';
+import { defaultLimit } from '../../../shared/model/queries/queries.ts';
+import { type FilterParameter, filterParameters } from '../../../shared/model/queries/query-parameters.ts';
+import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
+import { instanceId, leaseId, reason, serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import { tokenName } from '../../../shared/model/validation/token-request.ts';
 import { fieldsSchema } from './record-fields.ts';
 
 interface Described {

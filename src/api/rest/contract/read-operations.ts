@@ -1,6 +1,15 @@
-import { defaultCapabilityLimit, defaultSearchLimit, longPollParameters } from '../../../model/queries/queries.ts';
-import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../../../model/queries/query-parameters.ts';
-import { catalogLimit, catalogStatus, searchLimit } from '../../../model/queries/query-schemas.ts';
+import {
+  defaultCapabilityLimit,
+  defaultSearchLimit,
+  longPollParameters,
+} from '../../../shared/model/queries/queries.ts';
+import {
+  catalogFilters,
+  instanceFilters,
+  maxLimit,
+  serviceFilters,
+} from '../../../shared/model/queries/query-parameters.ts';
+import { catalogLimit, catalogStatus, searchLimit } from '../../../shared/model/queries/query-schemas.ts';
 import { operations } from '../../operations.ts';
 import { scrapeKeys } from '../../prometheus-targets.ts';
 import { type ApiEndpoint, readResponses } from './endpoint.ts';

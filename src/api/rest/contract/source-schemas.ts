@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import type { OpenSourceResult, SourceChangeResult, SourceRecord } from '../../../model/sources/sources.ts';
+import type { OpenSourceResult, SourceChangeResult, SourceRecord } from '../../../shared/model/sources/sources.ts';
 import {
   changeBodyWith,
   type ItemRefusal,
   openingBody,
   sourceInstance,
   sourceRemoval,
-} from '../../../model/validation/source-requests.ts';
+} from '../../../shared/model/validation/source-requests.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const source = fieldsOf<SourceRecord>()({

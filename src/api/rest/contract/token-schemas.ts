@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { type AuditEntry, type AuditPage, auditResults } from '../../../model/access/audit.ts';
-import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../model/access/node-invitations.ts';
+import { type AuditEntry, type AuditPage, auditResults } from '../../../shared/model/access/audit.ts';
+import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../shared/model/access/node-invitations.ts';
 import {
   type CreatedToken,
   type IdentityRecord,
   identityKinds,
   type TokenChangeRecord,
   type TokenRecord,
-} from '../../../model/tokens.ts';
-import { enrolmentRequest, nodeInvitationRequest } from '../../../model/validation/node-invitation-request.ts';
-import { tokenRequest, tokenUpdate } from '../../../model/validation/token-request.ts';
+} from '../../../shared/model/tokens.ts';
+import { enrolmentRequest, nodeInvitationRequest } from '../../../shared/model/validation/node-invitation-request.ts';
+import { tokenRequest, tokenUpdate } from '../../../shared/model/validation/token-request.ts';
 import { fieldsOf, timestamp } from './fields.ts';
 
 const rights = {

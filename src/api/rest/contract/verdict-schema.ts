@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { observations, type ServiceFact, serviceFactKinds } from '../../../model/causes/service-facts.ts';
-import { instanceId, longEnvironmentName } from '../../../model/validation/registration-schemas.ts';
+import { observations, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
+import { instanceId, longEnvironmentName } from '../../../shared/model/validation/registration-schemas.ts';
 import {
   type DrainedInstance,
   type FailingCalls,
@@ -13,7 +13,7 @@ import {
   type VerdictState,
   vacancyKinds,
   verdictStates,
-} from '../../../model/verdict.ts';
+} from '../../../shared/model/verdict.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 export const unserved = z.object({

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
-import { version } from '../../../base/runtime/version.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { devDirectory } from '../../../config/secret-files.ts';
+import { version } from '../../../shared/base/runtime/version.ts';
+import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { privateUmask } from '../../../storage/make-directory.ts';
 import { withAccess } from '../../dev/dev-access.ts';
 import { DevCluster } from '../../dev/dev-cluster.ts';

@@ -1,10 +1,10 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { z } from 'zod';
-import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
 import { pastLinksOfRoot } from '../../../config/root-links.ts';
-import { isBeyondReadLimit } from '../../../model/access/read-limits.ts';
+import { version } from '../../../shared/base/runtime/version.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
 import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';

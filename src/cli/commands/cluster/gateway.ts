@@ -1,12 +1,12 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import type { ZodType } from 'zod';
-import { version } from '../../../base/runtime/version.ts';
 import { addressOf } from '../../../config/addresses.ts';
 import { createLogger } from '../../../config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
 import { variableOf } from '../../../config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
+import { version } from '../../../shared/base/runtime/version.ts';
 import { caOption, readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';

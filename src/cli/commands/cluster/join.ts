@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { warningsOf } from '../../../config/describe-options.ts';
 import { isHostAndPort } from '../../../config/option-schemas.ts';
 import { type OptionSpec, variableOf } from '../../../config/option-table.ts';
 import type { MemberOptions } from '../../../config/options.ts';
+import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { isInvitation } from '../../../transport/tls/invitations.ts';
 import { logAfterJoining, showJoining } from '../../cluster/join-progress.ts';
 import { flagOf } from '../../options/member-flags.ts';

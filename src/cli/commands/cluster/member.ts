@@ -1,17 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Invitation } from '../../../api/api-options.ts';
-import { isLoopback } from '../../../base/loopback.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { problemWith } from '../../../member/membership/membership-keeper.ts';
 import { refuseLossOfQuorum } from '../../../member/membership/operator-requests.ts';
-import { names } from '../../../model/advice/advice-text.ts';
-import { keepsUp } from '../../../model/advice/commit-ability.ts';
-import { findingsOf, has } from '../../../model/advice/findings.ts';
-import { finding } from '../../../model/advice/sentences.ts';
-import { type MemberRole, memberRoles } from '../../../model/member-role.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
 import { initialMembership } from '../../../raft/membership.ts';
+import { isLoopback } from '../../../shared/base/loopback.ts';
+import { shellWord } from '../../../shared/base/text/shell-word.ts';
+import { names } from '../../../shared/model/advice/advice-text.ts';
+import { keepsUp } from '../../../shared/model/advice/commit-ability.ts';
+import { findingsOf, has } from '../../../shared/model/advice/findings.ts';
+import { finding } from '../../../shared/model/advice/sentences.ts';
+import { type MemberRole, memberRoles } from '../../../shared/model/member-role.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { parseAddress } from '../../../transport/address.ts';
 import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
 import {

@@ -1,6 +1,12 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { allNodes, type NodeRecord, nodeNameOf, nodeOfRecord, standsForNodes } from '../../../model/nodes/nodes.ts';
-import { refusedNames, refusedServicesOf } from '../../../model/nodes/refused-services.ts';
+import {
+  allNodes,
+  type NodeRecord,
+  nodeNameOf,
+  nodeOfRecord,
+  standsForNodes,
+} from '../../../shared/model/nodes/nodes.ts';
+import { refusedNames, refusedServicesOf } from '../../../shared/model/nodes/refused-services.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';

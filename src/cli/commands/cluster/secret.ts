@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { errorText } from '../../../base/text/error-text.ts';
 import { creatingFile } from '../../../config/owner-writes.ts';
 import { createSecretFile } from '../../../config/secret-writing.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 

@@ -2,8 +2,6 @@ import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, s
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { Argument } from 'commander';
-import { errorText } from '../../../base/text/error-text.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
 import { ownerGuard } from '../../../config/owner-rights.ts';
 import { creatingFile, writingAsOwner } from '../../../config/owner-writes.ts';
@@ -20,9 +18,11 @@ import {
   UsedDirectoryError,
   withFile,
 } from '../../../member/backup/backup-files.ts';
-import { RegistryError } from '../../../model/errors.ts';
 import { formatTimestamp } from '../../../registry/catalog/views.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
+import { shellWord } from '../../../shared/base/text/shell-word.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
 import { reasonsOf } from '../../../storage/failures.ts';
 import { DiskFiles } from '../../../storage/files.ts';
 import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';

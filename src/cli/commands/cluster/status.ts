@@ -1,11 +1,11 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import { namesWith } from '../../../model/advice/advice-text.ts';
-import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
-import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
-import { roleOf } from '../../../model/member-role.ts';
-import type { ServiceNote } from '../../../model/overview.ts';
-import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
-import type { SourceRecord } from '../../../model/sources/sources.ts';
+import { namesWith } from '../../../shared/model/advice/advice-text.ts';
+import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
+import { nextStep, nothingToDo, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
+import { roleOf } from '../../../shared/model/member-role.ts';
+import type { ServiceNote } from '../../../shared/model/overview.ts';
+import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
+import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import { currentServices, noServices, type ServicesStatus } from '../../cluster/current-services.ts';
 import {

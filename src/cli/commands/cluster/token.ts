@@ -1,7 +1,7 @@
 import { isUnknownRight } from '../../../client/older-errors.ts';
-import { undoneLimitCodes } from '../../../model/advice/findings.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
+import { undoneLimitCodes } from '../../../shared/model/advice/findings.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import {
   type CreatedToken,
   type Rights,
@@ -9,8 +9,13 @@ import {
   type TokenChangeRecord,
   type TokenRecord,
   type TokenRequest,
-} from '../../../model/tokens.ts';
-import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../../../model/validation/token-request.ts';
+} from '../../../shared/model/tokens.ts';
+import {
+  parseRequest,
+  parseTokenRequest,
+  tokenName,
+  tokenUpdate,
+} from '../../../shared/model/validation/token-request.ts';
 import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';

@@ -1,5 +1,5 @@
 import { bearerToken } from '../../../client/calls/token.ts';
-import { type IdentityRecord, identityText } from '../../../model/tokens.ts';
+import { type IdentityRecord, identityText } from '../../../shared/model/tokens.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,

@@ -1,11 +1,11 @@
 /** `deregister --environment NAME --all` removes what is left of a further environment, such as its permanent instances. */
 
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { needsHeartbeats } from '../../../model/checks/checks.ts';
-import { environmentProblem, isFurther, parseEnvironment } from '../../../model/environment-names.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
-import type { Environment, InstanceRecord } from '../../../model/records.ts';
+import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
+import { environmentProblem, isFurther, parseEnvironment } from '../../../shared/model/environment-names.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { ownerAdviceOf } from '../../../shared/model/nodes/owner-advice.ts';
+import type { Environment, InstanceRecord } from '../../../shared/model/records.ts';
 import { type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';

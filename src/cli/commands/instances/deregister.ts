@@ -1,5 +1,5 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
+import { ownerAdviceOf } from '../../../shared/model/nodes/owner-advice.ts';
 import { addConnectionOptions, clientFor } from '../../options/connection-options.ts';
 import { once, parseInstanceWords } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

@@ -5,8 +5,8 @@
 
 import type { ManifestClient } from '../../../client/index.ts';
 import { noLeaseId } from '../../../client/registration/own-deregistration.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import type { RegistrationBody } from '../../../model/records.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistrationBody } from '../../../shared/model/records.ts';
 import { type Address, formatAddress } from '../../../transport/address.ts';
 
 /** @throws RegistryError, with the code `lease_mismatch` if another process is listed under the id */

@@ -1,12 +1,12 @@
 import semver from 'semver';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { matchesAs, statusFor } from '../../../model/queries/filters.ts';
-import { filterParameters } from '../../../model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
-import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../model/service.ts';
-import { defaultVisibility, naming, showsEnvironment } from '../../../model/visibility.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { matchesAs, statusFor } from '../../../shared/model/queries/filters.ts';
+import { filterParameters } from '../../../shared/model/queries/query-parameters.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
+import { defaultVisibility, naming, showsEnvironment } from '../../../shared/model/visibility.ts';
 import { inAllEnvironments } from '../../options/command-client.ts';
 
 /** An explanation reads at most this many instances, and has at most `maxLines` lines. */

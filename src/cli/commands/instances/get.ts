@@ -1,9 +1,9 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
-import { allEnvironments, isFurther, withLongNames } from '../../../model/environment-names.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../model/service.ts';
+import { allEnvironments, isFurther, withLongNames } from '../../../shared/model/environment-names.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';

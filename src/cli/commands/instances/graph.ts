@@ -1,5 +1,5 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import { nameQuestion } from '../../../model/validation/meant-name.ts';
+import { nameQuestion } from '../../../shared/model/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

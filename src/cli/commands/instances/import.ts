@@ -1,7 +1,7 @@
 import { Argument } from 'commander';
 import { z } from 'zod';
-import { type HealthEntry, healthEntries } from '../../../consul/imported.ts';
-import { serversService } from '../../../consul/members-alias.ts';
+import { type HealthEntry, healthEntries } from '../../../shared/consul/imported.ts';
+import { serversService } from '../../../shared/consul/members-alias.ts';
 import { type ConsulApi, exampleConsulUrl, readBody } from '../../../sync/consul/consul-api.ts';
 import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
 import { copyInstance, type ImportOutcome, notCopied } from '../../consul/copy-instance.ts';

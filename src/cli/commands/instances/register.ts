@@ -1,14 +1,14 @@
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { errorText } from '../../../base/text/error-text.ts';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
-import { isCrashReason, readReason } from '../../../model/causes/recorded-reasons.ts';
-import { needsHeartbeats } from '../../../model/checks/checks.ts';
-import { endpointsOf } from '../../../model/endpoints.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import type { RegistrationBody } from '../../../model/records.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
+import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
+import { endpointsOf } from '../../../shared/model/endpoints.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistrationBody } from '../../../shared/model/records.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
 import {
   addConnectionOptions,

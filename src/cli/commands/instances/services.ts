@@ -1,11 +1,11 @@
 import { fetchPages } from '../../../client/calls/pages.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { namesWith } from '../../../model/advice/advice-text.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import { serviceFilters } from '../../../model/queries/query-parameters.ts';
-import type { InstanceFilter, ServiceSummary } from '../../../model/service.ts';
-import { countText, servingOf, verdictsOf } from '../../../model/verdict.ts';
+import { namesWith } from '../../../shared/model/advice/advice-text.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
+import type { InstanceFilter, ServiceSummary } from '../../../shared/model/service.ts';
+import { countText, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { once } from '../../options/flag-values.ts';

@@ -1,8 +1,8 @@
 import type { ServiceView } from '../../../client/discovery/service-view.ts';
 import { minResponseMs } from '../../../client/discovery/waiting.ts';
-import { instanceFilters } from '../../../model/queries/query-parameters.ts';
-import { regionsPhraseOf } from '../../../model/regions/datacenters.ts';
-import { isTakenAsUp } from '../../../model/traffic.ts';
+import { instanceFilters } from '../../../shared/model/queries/query-parameters.ts';
+import { regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
+import { isTakenAsUp } from '../../../shared/model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { errorText } from '../../../base/text/error-text.ts';
 import { onAbort } from '../../../client/calls/ending.ts';
 import type { HeldLock } from '../../../client/index.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
 import { machineMs, maxGraceMs, ProcessTree } from '../../lock/process-tree.ts';
 import { Watchdog } from '../../lock/watchdog.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';

@@ -1,4 +1,4 @@
-import { serversService } from '../../../consul/members-alias.ts';
+import { serversService } from '../../../shared/consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
 import { consulAt } from '../../consul/connect.ts';

@@ -1,6 +1,6 @@
-import { errorText } from '../../../base/text/error-text.ts';
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
-import type { SourceRecord } from '../../../model/sources/sources.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
+import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { isIP } from 'node:net';
-import { addressesOf } from '../../../base/own-address.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
+import { addressesOf } from '../../../shared/base/own-address.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 

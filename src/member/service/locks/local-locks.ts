@@ -1,7 +1,10 @@
-import { coversEnvironment } from '../../../model/access/environments.ts';
-import { refusalOutsideNode } from '../../../model/access/node-limits.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import type { ClaimName } from '../../../model/leases/lease-commands.ts';
+import { levelOf } from '../../../registry/levels.ts';
+import type { ClaimLease } from '../../../registry/locks/bare-leases.ts';
+import type { ReadonlyClaimTable } from '../../../registry/locks/claim-table.ts';
+import { coversEnvironment } from '../../../shared/model/access/environments.ts';
+import { refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import type { ClaimName } from '../../../shared/model/leases/lease-commands.ts';
 import {
   cursorAfterLock,
   defaultLocksPerPage,
@@ -11,7 +14,7 @@ import {
   parseClaimWait,
   parseLocksQuery,
   parseRevocation,
-} from '../../../model/locks/lock-requests.ts';
+} from '../../../shared/model/locks/lock-requests.ts';
 import {
   type ClaimKey,
   type ClaimRecord,
@@ -24,11 +27,8 @@ import {
   maxClaims,
   maxClaimsPerLock,
   maxOwnerCharacters,
-} from '../../../model/locks/locks.ts';
-import type { ReadResponse, ServedOptions } from '../../../model/service.ts';
-import { levelOf } from '../../../registry/levels.ts';
-import type { ClaimLease } from '../../../registry/locks/bare-leases.ts';
-import type { ReadonlyClaimTable } from '../../../registry/locks/claim-table.ts';
+} from '../../../shared/model/locks/locks.ts';
+import type { ReadResponse, ServedOptions } from '../../../shared/model/service.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters } from '../key-waiters.ts';
 import { revocationRequestId } from '../writes/request-ids.ts';

@@ -1,4 +1,6 @@
-import { RegistryError } from '../../../model/errors.ts';
+import type { SessionLease } from '../../../registry/locks/bare-leases.ts';
+import type { ReadonlySessionTable } from '../../../registry/locks/session-table.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   checkSession,
   type FoundSessions,
@@ -8,11 +10,9 @@ import {
   type SessionGuard,
   type SessionRequest,
   type SessionService,
-} from '../../../model/keys/sessions.ts';
-import type { SessionResult } from '../../../model/leases/lease-commands.ts';
-import type { LongPoll, ServedOptions } from '../../../model/service.ts';
-import type { SessionLease } from '../../../registry/locks/bare-leases.ts';
-import type { ReadonlySessionTable } from '../../../registry/locks/session-table.ts';
+} from '../../../shared/model/keys/sessions.ts';
+import type { SessionResult } from '../../../shared/model/leases/lease-commands.ts';
+import type { LongPoll, ServedOptions } from '../../../shared/model/service.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters, waitWithJitter } from '../key-waiters.ts';
 import type { WriteParts } from '../writes/writes.ts';

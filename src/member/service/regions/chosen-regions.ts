@@ -1,16 +1,16 @@
-import type { Sliced } from '../../../base/slices.ts';
-import type { Instance } from '../../../model/machine.ts';
-import type { CopyAge } from '../../../model/records.ts';
+import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
+import { Page, type Selection } from '../../../registry/catalog/page.ts';
+import type { RegistryState } from '../../../registry/registry-state.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import type { CopyAge } from '../../../shared/model/records.ts';
 import {
   allDatacenters,
   datacenterOf,
   localDatacenter,
   nearestDatacenter,
-} from '../../../model/regions/datacenters.ts';
-import type { InstanceFilter, InstanceKey, ReadResponse } from '../../../model/service.ts';
-import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
-import { Page, type Selection } from '../../../registry/catalog/page.ts';
-import type { RegistryState } from '../../../registry/registry-state.ts';
+} from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, InstanceKey, ReadResponse } from '../../../shared/model/service.ts';
 import { mergingPages, mergingService, type RegionSearch, selectingNearest } from './merged-searches.ts';
 import { namedRegionOf } from './region-filters.ts';
 

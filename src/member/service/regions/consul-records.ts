@@ -1,6 +1,6 @@
-import type { Instance } from '../../../model/machine.ts';
-import { isNodeInstance } from '../../../model/nodes/nodes.ts';
-import type { CurrentRecord } from '../../../model/records.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
+import type { CurrentRecord } from '../../../shared/model/records.ts';
 
 /**
  * Adds what Consul's API shows of the instance to its record. The sync of another region copies this field, so that

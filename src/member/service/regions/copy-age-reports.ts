@@ -1,6 +1,6 @@
-import type { CopyAge } from '../../../model/records.ts';
-import { datacenterOf, localDatacenter } from '../../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../model/service.ts';
+import type { CopyAge } from '../../../shared/model/records.ts';
+import { datacenterOf, localDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { ChosenRegions } from './chosen-regions.ts';
 

@@ -3,16 +3,16 @@
  * catalogs before its first pause, so its result is one state of the registry.
  */
 
-import { longStep, type Sliced, slice, sorting } from '../../../base/slices.ts';
-import type { InstanceHeader } from '../../../model/instance-header.ts';
-import type { Instance } from '../../../model/machine.ts';
-import { HealthyFirst } from '../../../model/maintenance.ts';
-import { isPreferredToAllCopies, nearestInstances } from '../../../model/regions/nearest.ts';
-import type { InstanceFilter, InstanceKey } from '../../../model/service.ts';
-import { hidesAny, type VisibleFilter } from '../../../model/visibility.ts';
 import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
 import type { Page, Selection } from '../../../registry/catalog/page.ts';
 import { RowFilter } from '../../../registry/catalog/row-filter.ts';
+import { longStep, type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { HealthyFirst } from '../../../shared/model/maintenance.ts';
+import { isPreferredToAllCopies, nearestInstances } from '../../../shared/model/regions/nearest.ts';
+import type { InstanceFilter, InstanceKey } from '../../../shared/model/service.ts';
+import { hidesAny, type VisibleFilter } from '../../../shared/model/visibility.ts';
 
 /** The catalog of one region, with the filter for its instances. */
 export interface RegionSearch {

@@ -1,14 +1,14 @@
 /** This file checks the filter `datacenter` against what only a member knows: its own name and its remote sources. */
 
-import { RegistryError } from '../../../model/errors.ts';
+import type { RegistryState } from '../../../registry/registry-state.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   allDatacenters,
   datacenterKeywords,
   nearestDatacenter,
   normalDatacenter,
-} from '../../../model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../model/service.ts';
-import type { RegistryState } from '../../../registry/registry-state.ts';
+} from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
 
 type RegionFilter = Pick<InstanceFilter, 'datacenter' | 'leader'>;
 

@@ -1,16 +1,16 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../history/call-report-store.ts';
-import { coversEnvironment, crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
-import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
-import type { CallingService, InstanceCalls } from '../../../model/causes/call-reports.ts';
-import { isPreview } from '../../../model/environment-names.ts';
-import { RegistryError } from '../../../model/errors.ts';
-import { unpackRegistration } from '../../../model/instance-header.ts';
-import type { Environment } from '../../../model/records.ts';
-import { isReached } from '../../../model/selector/reach.ts';
-import type { InstanceKey, ServedOptions } from '../../../model/service.ts';
-import { parseCallReport } from '../../../model/validation/call-report-request.ts';
+import { coversEnvironment, crossingOf, outsideEnvironments } from '../../../shared/model/access/environments.ts';
+import { owningNodeOf, refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
+import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { unpackRegistration } from '../../../shared/model/instance-header.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { isReached } from '../../../shared/model/selector/reach.ts';
+import type { InstanceKey, ServedOptions } from '../../../shared/model/service.ts';
+import { parseCallReport } from '../../../shared/model/validation/call-report-request.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 
 type State = MemberContext['state'];

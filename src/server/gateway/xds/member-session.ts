@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2';
-import { errorText } from '../../../base/text/error-text.ts';
-import { trusting } from '../../../base/trust.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
+import { trusting } from '../../../shared/base/trust.ts';
 
 /**
  * A member counts as frozen after this many pings without a response. Pings are counted instead of time, so that a

@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import type { FigureHistory, LoadFigure } from '../../../model/figures.ts';
+import type { FigureHistory, LoadFigure } from '../../../shared/model/figures.ts';
 import { clockTime } from '../../parts/time.tsx';
 import { short, size } from './cluster-units.ts';
 import { type ChartLine, LineChart } from './line-chart.tsx';

@@ -1,10 +1,10 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
-import { addressFrom } from '../../../base/loopback.ts';
-import { writeBlockers } from '../../../model/advice/commit-ability.ts';
-import { nextStep } from '../../../model/advice/next-step.ts';
-import { roleOf } from '../../../model/member-role.ts';
-import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
+import { addressFrom } from '../../../shared/base/loopback.ts';
+import { writeBlockers } from '../../../shared/model/advice/commit-ability.ts';
+import { nextStep } from '../../../shared/model/advice/next-step.ts';
+import { roleOf } from '../../../shared/model/member-role.ts';
+import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { connection, isLost, respondingUrl } from '../../live/freshness.ts';
 import { isOffline } from '../../live/network.ts';

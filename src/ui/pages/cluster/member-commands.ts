@@ -1,4 +1,4 @@
-import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
+import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
 import { cliProgram } from '../cli-program.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
-import type { Problem } from '../../../model/overview.ts';
+import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
 import { Diagram } from '../../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
 import { ServiceLink } from '../../graph/service-link.tsx';

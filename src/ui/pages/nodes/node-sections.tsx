@@ -1,8 +1,8 @@
-import type { CheckStatus } from '../../../model/checks/checks.ts';
-import { agentCheckId } from '../../../model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
-import type { ServiceSummary } from '../../../model/service.ts';
-import { isServing } from '../../../model/traffic.ts';
+import type { CheckStatus } from '../../../shared/model/checks/checks.ts';
+import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
+import { isServing } from '../../../shared/model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText } from '../../parts/checks.tsx';
 import { Icon, type IconName } from '../../parts/icon.tsx';

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { Problem } from '../../../model/overview.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { linkTo } from '../../route.ts';
 import { type RowNames, rowFactsOf } from './row-facts.ts';

@@ -1,4 +1,4 @@
-import type { Overview, ServiceNote } from '../../../model/overview.ts';
+import type { Overview, ServiceNote } from '../../../shared/model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { reportText } from '../../parts/report-text.tsx';

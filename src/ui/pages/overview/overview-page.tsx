@@ -1,9 +1,9 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { writeBlockers } from '../../../model/advice/commit-ability.ts';
-import { roleOf } from '../../../model/member-role.ts';
-import type { Overview as OverviewValue } from '../../../model/overview.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
-import { type TroubleClause, troubleClauses } from '../../../model/trouble.ts';
+import { writeBlockers } from '../../../shared/model/advice/commit-ability.ts';
+import { roleOf } from '../../../shared/model/member-role.ts';
+import type { Overview as OverviewValue } from '../../../shared/model/overview.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
+import { type TroubleClause, troubleClauses } from '../../../shared/model/trouble.ts';
 import { hasLeader, isLost } from '../../live/freshness.ts';
 import { replacedClusters, useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/cluster-attention.tsx';

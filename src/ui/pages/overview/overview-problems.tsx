@@ -1,15 +1,15 @@
 import { useState } from 'preact/hooks';
-import { writeBlockers } from '../../../model/advice/commit-ability.ts';
-import { nextStep } from '../../../model/advice/next-step.ts';
-import { statedVersion } from '../../../model/nodes/instance-names.ts';
+import { writeBlockers } from '../../../shared/model/advice/commit-ability.ts';
+import { nextStep } from '../../../shared/model/advice/next-step.ts';
+import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import {
   isPartOfSilence,
   type NodeProblem,
   nodeProblemAdvice,
   nodeProblemText,
-} from '../../../model/nodes/node-problems.ts';
-import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
+} from '../../../shared/model/nodes/node-problems.ts';
+import type { FailedRegion, Overview, Problem } from '../../../shared/model/overview.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';

@@ -1,4 +1,4 @@
-import type { Problem, Silence } from '../../../model/overview.ts';
+import type { Problem, Silence } from '../../../shared/model/overview.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';

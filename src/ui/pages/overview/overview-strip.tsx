@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import type { Overview, Problem } from '../../../model/overview.ts';
-import type { ServiceSummary } from '../../../model/service.ts';
+import type { Overview, Problem } from '../../../shared/model/overview.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
 import {
   failingCount,
   isDownInProduction,

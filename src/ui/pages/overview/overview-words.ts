@@ -1,4 +1,4 @@
-import type { Overview, Problem, Silence } from '../../../model/overview.ts';
+import type { Overview, Problem, Silence } from '../../../shared/model/overview.ts';
 import { breaksCallers } from '../../parts/shown-verdict.ts';
 import { count, counted } from '../../parts/words.ts';
 import { remarksOf } from '../problem-summary.ts';

@@ -1,9 +1,9 @@
 /** Chooses the facts for the row of a problem, so that the overview states no fact twice. */
 
-import { unservedText } from '../../../model/advice/unserved.ts';
-import { distinctFacts, type ServiceFact } from '../../../model/causes/service-facts.ts';
-import type { Problem } from '../../../model/overview.ts';
-import { failureText } from '../../../model/verdict.ts';
+import { unservedText } from '../../../shared/model/advice/unserved.ts';
+import { distinctFacts, type ServiceFact } from '../../../shared/model/causes/service-facts.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
+import { failureText } from '../../../shared/model/verdict.ts';
 import { remarksOf } from '../problem-summary.ts';
 
 /** The names of the services and the nodes that have rows on the overview. */

@@ -1,5 +1,5 @@
-import { isFurther } from '../../../model/environment-names.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
+import { isFurther } from '../../../shared/model/environment-names.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
 import { useSources } from '../../parts/sources.ts';
@@ -15,7 +15,7 @@ export interface ConsulEntry {
 /** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many lists. */
 const maxLists = 5;
 
-/** `toRegistration` in `consul/mapping.ts` ends each id with this hash. */
+/** `toRegistration` in `shared/consul/mapping.ts` ends each id with this hash. */
 const hashAtEnd = /-[0-9a-f]{12}$/;
 
 /** Consul's API shows the instances of a further environment only to a lookup with its name as a tag. */

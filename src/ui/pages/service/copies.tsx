@@ -1,9 +1,9 @@
 import { useRef } from 'preact/hooks';
-import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
-import { allDatacenters } from '../../../model/regions/datacenters.ts';
-import type { SourceRecord } from '../../../model/sources/sources.ts';
-import { isServing } from '../../../model/traffic.ts';
+import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { allDatacenters } from '../../../shared/model/regions/datacenters.ts';
+import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import { isServing } from '../../../shared/model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';

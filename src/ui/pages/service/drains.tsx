@@ -1,4 +1,4 @@
-import { type Verdict, verdictsOf } from '../../../model/verdict.ts';
+import { type Verdict, verdictsOf } from '../../../shared/model/verdict.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
 
 /** Lists the restarts in progress, and the other drains of a service. */

@@ -1,5 +1,5 @@
-import { instanceLabel } from '../../../model/nodes/instance-names.ts';
-import { silentNodeOf } from '../../../model/nodes/node-problems.ts';
+import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
+import { silentNodeOf } from '../../../shared/model/nodes/node-problems.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';

@@ -1,6 +1,6 @@
 import { useMemo, useRef } from 'preact/hooks';
-import type { InstanceRecord } from '../../../model/records.ts';
-import { toolCountIn, toolsIn } from '../../../search/listed-tools.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { toolCountIn, toolsIn } from '../../../shared/search/listed-tools.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { count, counted } from '../../parts/words.ts';
 import './sections.css';

@@ -1,5 +1,5 @@
-import { isFurther } from '../../../model/environment-names.ts';
-import { assumedEnvironment, type InstanceRecord } from '../../../model/records.ts';
+import { isFurther } from '../../../shared/model/environment-names.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../shared/model/records.ts';
 import { imports, typeScriptImport } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
 

@@ -1,6 +1,6 @@
-import type { HistoryPage, PastChange } from '../../../model/history.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
-import { isServing } from '../../../model/traffic.ts';
+import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { isServing } from '../../../shared/model/traffic.ts';
 import type { ServingStep } from '../../parts/marked-steps.ts';
 
 /**

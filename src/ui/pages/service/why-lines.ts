@@ -1,5 +1,5 @@
-import type { Explanation } from '../../../model/causes/explanation.ts';
-import { servingText } from '../../../model/verdict.ts';
+import type { Explanation } from '../../../shared/model/causes/explanation.ts';
+import { servingText } from '../../../shared/model/verdict.ts';
 
 /**
  * Splits the summary of an explanation into lines, with one line for each current fact. The lines omit the verdict with

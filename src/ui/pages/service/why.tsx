@@ -1,4 +1,4 @@
-import type { Explanation } from '../../../model/causes/explanation.ts';
+import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict } from '../../parts/shown-verdict.ts';

@@ -1,5 +1,5 @@
-import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts';
-import { isXdsLabel } from '../../../model/xds/label.ts';
+import { type XdsObstacle, xdsObstacleOf } from '../../../shared/model/xds/endpoint.ts';
+import { isXdsLabel } from '../../../shared/model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';

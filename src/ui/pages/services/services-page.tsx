@@ -1,10 +1,10 @@
 import { useMemo, useRef } from 'preact/hooks';
-import { withLongNames } from '../../../model/environment-names.ts';
-import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import type { Overview, Problem } from '../../../model/overview.ts';
-import type { QueryableStatus } from '../../../model/records.ts';
-import type { CatalogQuery, ServiceSummary } from '../../../model/service.ts';
-import { verdictsOf } from '../../../model/verdict.ts';
+import { withLongNames } from '../../../shared/model/environment-names.ts';
+import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import type { Overview, Problem } from '../../../shared/model/overview.ts';
+import type { QueryableStatus } from '../../../shared/model/records.ts';
+import type { CatalogQuery, ServiceSummary } from '../../../shared/model/service.ts';
+import { verdictsOf } from '../../../shared/model/verdict.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';

@@ -1,8 +1,8 @@
 import { Fragment } from 'preact';
-import { differences, fieldsOf } from '../../../model/differences.ts';
-import type { PastChange } from '../../../model/history.ts';
-import { instanceLabel } from '../../../model/nodes/instance-names.ts';
-import { shownFields } from '../../../model/stored/fields.ts';
+import { differences, fieldsOf } from '../../../shared/model/differences.ts';
+import type { PastChange } from '../../../shared/model/history.ts';
+import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
+import { shownFields } from '../../../shared/model/stored/fields.ts';
 import { fieldsOfChecks } from '../../parts/checks.tsx';
 import { FieldLabel } from '../../parts/field-name.tsx';
 import { Since } from '../../parts/time.tsx';

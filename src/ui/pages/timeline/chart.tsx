@@ -1,6 +1,6 @@
 import { computed } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import type { HistoryPage } from '../../../model/history.ts';
+import type { HistoryPage } from '../../../shared/model/history.ts';
 import { nowMs } from '../../live/clock.ts';
 import { clockOffsetMs, duration } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
+import type { HistoryPage, HistoryQuery, PastChange } from '../../../shared/model/history.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';

@@ -1,5 +1,5 @@
-import { errorText } from '../../../base/text/error-text.ts';
-import { RegistryError } from '../../../model/errors.ts';
+import { errorText } from '../../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { registryUrl } from '../../registry-url.ts';
 

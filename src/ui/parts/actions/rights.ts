@@ -1,5 +1,5 @@
-import { coversEnvironment } from '../../../model/access/environments.ts';
-import { type IdentityRecord, matchesPattern } from '../../../model/tokens.ts';
+import { coversEnvironment } from '../../../shared/model/access/environments.ts';
+import { type IdentityRecord, matchesPattern } from '../../../shared/model/tokens.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
 import { useResponse } from '../../access/use-response.ts';

@@ -1,5 +1,5 @@
-import { problemsOf } from '../../../model/advice/findings.ts';
-import type { ClusterStatus } from '../../../model/service.ts';
+import { problemsOf } from '../../../shared/model/advice/findings.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { linkTo } from '../../route.ts';
 

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../../model/service.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 
 /** An election after a restart or a failure normally takes less time than this. */
 const maxSeconds = 10;

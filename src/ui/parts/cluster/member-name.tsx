@@ -1,4 +1,4 @@
-import type { MemberStatus } from '../../../model/service.ts';
+import type { MemberStatus } from '../../../shared/model/service.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { duration } from '../time.tsx';
 

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { ClusterStatus } from '../../../model/service.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { leaderlessSinceMs } from '../../live/freshness.ts';
 import { linkTo } from '../../route.ts';

@@ -1,4 +1,4 @@
-import type { SearchHit } from '../../../model/overview.ts';
+import type { SearchHit } from '../../../shared/model/overview.ts';
 
 /** A search result, with a score for how well it matches the search text. */
 export interface Fitting extends Pick<SearchHit, 'kind'> {

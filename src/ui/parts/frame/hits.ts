@@ -1,7 +1,7 @@
-import type { HistoryQuery, PastChange } from '../../../model/history.ts';
-import { standsForNodes } from '../../../model/nodes/nodes.ts';
-import type { SearchHit } from '../../../model/overview.ts';
-import { descriptionIn } from '../../../search/description.ts';
+import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
+import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
+import type { SearchHit } from '../../../shared/model/overview.ts';
+import { descriptionIn } from '../../../shared/search/description.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';

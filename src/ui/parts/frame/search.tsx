@@ -1,7 +1,7 @@
 import type { HTMLAttributes } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Problem } from '../../../model/overview.ts';
-import type { ServiceSummary } from '../../../model/service.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { isLost } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';

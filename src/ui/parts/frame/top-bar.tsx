@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { ClusterStatus } from '../../../model/service.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { AccountMenu } from '../../access/account.tsx';
 import { session } from '../../access/session.ts';
 import { connection, hasLeader, respondingUrl, state } from '../../live/freshness.ts';

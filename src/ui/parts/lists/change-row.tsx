@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks';
-import { commonDifferences, type Difference, differences } from '../../../model/differences.ts';
-import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
-import { isForcedDrain } from '../../../model/drains/forced.ts';
-import type { PastChange } from '../../../model/history.ts';
-import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
-import { isNodeInstance, nodeNameOf } from '../../../model/nodes/nodes.ts';
+import { commonDifferences, type Difference, differences } from '../../../shared/model/differences.ts';
+import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
+import { isForcedDrain } from '../../../shared/model/drains/forced.ts';
+import type { PastChange } from '../../../shared/model/history.ts';
+import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import { isNodeInstance, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';

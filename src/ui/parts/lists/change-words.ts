@@ -1,5 +1,5 @@
-import type { Difference } from '../../../model/differences.ts';
-import type { InstanceRecord } from '../../../model/records.ts';
+import type { Difference } from '../../../shared/model/differences.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
 
 type Presumption = NonNullable<InstanceRecord['presumed']>;
 

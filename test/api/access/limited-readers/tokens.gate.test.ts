@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { hashOf, newToken } from '../../../../src/api/access/secrets.ts';
 import { operations } from '../../../../src/api/operations.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import { reminderOf } from '../../../../src/model/advice/findings.ts';
+import { reminderOf } from '../../../../src/shared/model/advice/findings.ts';
 import { run } from '../../../cli/command-line.ts';
 import { freePorts } from '../../../harness/cluster.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';

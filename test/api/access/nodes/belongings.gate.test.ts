@@ -1,6 +1,6 @@
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { hashOf } from '../../../../src/api/access/secrets.ts';
-import { nodeCriticalSeconds } from '../../../../src/model/nodes/node-times.ts';
+import { nodeCriticalSeconds } from '../../../../src/shared/model/nodes/node-times.ts';
 import { adminToken } from '../../../server/security/secured.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../../dns/dns-member.ts';

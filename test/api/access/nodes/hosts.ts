@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, vi } from 'vitest';
 import { readConfiguration } from '../../../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../../../src/agent/host-agent.ts';
-import type { HostedResult } from '../../../../src/model/nodes/hosted.ts';
+import type { HostedResult } from '../../../../src/shared/model/nodes/hosted.ts';
 import { temporaryDirectory } from '../../../agent/forward/bench.ts';
 import { freePorts } from '../../../harness/cluster.ts';
 import { type HttpAnswer, send } from '../../http.ts';

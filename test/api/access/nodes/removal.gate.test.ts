@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { nodeCriticalSeconds } from '../../../../src/model/nodes/node-times.ts';
+import { nodeCriticalSeconds } from '../../../../src/shared/model/nodes/node-times.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../../dns/dns-member.ts';
 import { ask, hosting, succeed } from './hosts.ts';

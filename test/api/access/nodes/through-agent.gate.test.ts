@@ -1,5 +1,5 @@
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import type { HostedResult } from '../../../../src/model/nodes/hosted.ts';
+import type { HostedResult } from '../../../../src/shared/model/nodes/hosted.ts';
 import { run } from '../../../cli/command-line.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';

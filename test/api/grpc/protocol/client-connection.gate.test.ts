@@ -4,9 +4,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { ClientConnection, type RequestHandler } from '../../../../src/api/grpc/protocol/client-connection.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
-import { processScheduler } from '../../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../../src/base/runtime/system-facilities.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
+import { processScheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
+import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
 import { served } from './grpc-reference.ts';
 

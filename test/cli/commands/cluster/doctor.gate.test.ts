@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { finding } from '../../../../src/model/advice/sentences.ts';
+import { finding } from '../../../../src/shared/model/advice/sentences.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf } from '../../scripted-member.ts';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { HostedInstance } from '../../../../src/model/nodes/hosted.ts';
+import type { HostedInstance } from '../../../../src/shared/model/nodes/hosted.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { finding } from '../../../../src/model/advice/sentences.ts';
+import { finding } from '../../../../src/shared/model/advice/sentences.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf } from '../../scripted-member.ts';
 

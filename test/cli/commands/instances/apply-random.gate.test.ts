@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import type { Environment, InstanceRecord } from '../../../../src/model/records.ts';
+import type { Environment, InstanceRecord } from '../../../../src/shared/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
 import { isLongRun } from '../../../long-run.ts';

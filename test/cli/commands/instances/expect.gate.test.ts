@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { troubleText } from '../../../../src/cli/terminal/overview.ts';
-import type { Overview } from '../../../../src/model/overview.ts';
+import type { Overview } from '../../../../src/shared/model/overview.ts';
 import { adminToken } from '../../../server/security/secured.ts';
 import { startMemberWith } from '../../../ui/registry.ts';
 import { run } from '../../command-line.ts';

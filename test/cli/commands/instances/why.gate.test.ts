@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { localTime } from '../../../../src/cli/terminal/output.ts';
-import type { Explanation } from '../../../../src/model/causes/explanation.ts';
+import type { Explanation } from '../../../../src/shared/model/causes/explanation.ts';
 import { run } from '../../command-line.ts';
 import { type PreparedAnswer, ScriptedMember } from '../../scripted-member.ts';
 

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { buildServerUri } from '../../../../src/cli/commands/xds/server-uri.ts';
-import type { ClusterStatus } from '../../../../src/model/service.ts';
+import type { ClusterStatus } from '../../../../src/shared/model/service.ts';
 import { clusterSecret } from '../../../harness/cluster.ts';
 import { adminToken, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
 import { run } from '../../command-line.ts';

@@ -1,17 +1,17 @@
 import { expect, test, vi } from 'vitest';
-import { inOneGo, type Sliced } from '../../../../src/base/slices.ts';
 import {
   mergingPages,
   mergingService,
   type RegionSearch,
   selectingNearest,
 } from '../../../../src/member/service/regions/merged-searches.ts';
-import { defaultTtlPolicy } from '../../../../src/model/lease-times.ts';
-import type { Instance } from '../../../../src/model/machine.ts';
-import { nearestInstances } from '../../../../src/model/regions/nearest.ts';
-import { parseRegistration } from '../../../../src/model/validation/validation.ts';
 import { Catalog } from '../../../../src/registry/catalog/catalog.ts';
 import { Page } from '../../../../src/registry/catalog/page.ts';
+import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
+import { defaultTtlPolicy } from '../../../../src/shared/model/lease-times.ts';
+import type { Instance } from '../../../../src/shared/model/machine.ts';
+import { nearestInstances } from '../../../../src/shared/model/regions/nearest.ts';
+import { parseRegistration } from '../../../../src/shared/model/validation/validation.ts';
 
 /** A search pauses after about 1,000 steps. */
 const perRegion = 1_500;

@@ -9,8 +9,8 @@ import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import type { Identity } from '../../../../src/api/access/identity.ts';
 import { jwtIssuers } from '../../../../src/config/security/jwt-issuers.ts';
-import type { RegistryError } from '../../../../src/model/errors.ts';
 import { Workloads } from '../../../../src/server/security/workloads.ts';
+import type { RegistryError } from '../../../../src/shared/model/errors.ts';
 
 export const inSeconds = (seconds: number) => Math.floor(Date.now() / 1_000) + seconds;
 

@@ -1,6 +1,6 @@
 /** A part of promises 4 and 5: the reports on failing calls say what the callers saw, and no more. */
 
-import type { ServiceFact } from '../../../../src/model/causes/service-facts.ts';
+import type { ServiceFact } from '../../../../src/shared/model/causes/service-facts.ts';
 import { standingOf } from '../bounds.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';

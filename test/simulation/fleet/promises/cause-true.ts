@@ -1,6 +1,6 @@
 /** Promise 5: a stated cause is true. */
 
-import type { Cause } from '../../../../src/model/causes/explanation.ts';
+import type { Cause } from '../../../../src/shared/model/causes/explanation.ts';
 import { hasBefallen, isKnown, noticeMsOf, reconnectMs, tracesAt, ttl } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import { hasCrashedWithStranger, hasSurvivor, hasSurvivorOfRelease } from '../counter-evidence.ts';

@@ -1,6 +1,6 @@
 /** A part of promise 5: each claim of each fact is true. A claim that no rule here knows is a breach too. */
 
-import type { ServiceFact } from '../../../../src/model/causes/service-facts.ts';
+import type { ServiceFact } from '../../../../src/shared/model/causes/service-facts.ts';
 import { hasBefallen, ttl } from '../bounds.ts';
 import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';

@@ -1,8 +1,8 @@
 /** The schemas of the dependencies between services. */
 
 import { z } from 'zod';
-import type { DependencyGraph, RelatedService } from '../../../../model/dependencies.ts';
-import { serviceName } from '../../../../model/validation/registration-schemas.ts';
+import type { DependencyGraph, RelatedService } from '../../../../shared/model/dependencies.ts';
+import { serviceName } from '../../../../shared/model/validation/registration-schemas.ts';
 import { count, fieldsOf } from '../fields.ts';
 import { verdict } from '../verdict-schema.ts';
 import { dependencies, health, name } from './common-fields.ts';

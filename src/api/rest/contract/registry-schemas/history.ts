@@ -1,8 +1,8 @@
 /** The schema of a page of the history. */
 
 import { z } from 'zod';
-import type { HistoryPage, PastChange } from '../../../../model/history.ts';
-import { querySchemas } from '../../../../model/queries/query-schemas.ts';
+import type { HistoryPage, PastChange } from '../../../../shared/model/history.ts';
+import { querySchemas } from '../../../../shared/model/queries/query-schemas.ts';
 import { causeSchemas } from '../cause-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
 import { instance, watched } from './instances.ts';

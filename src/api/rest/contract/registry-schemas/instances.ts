@@ -1,11 +1,11 @@
 /** The schemas of an instance's record, and of the writes that change an instance. */
 
 import { z } from 'zod';
-import { checkFields } from '../../../../model/checks/check-schemas.ts';
-import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../model/checks/checks.ts';
-import type { NodeMaintenanceResult } from '../../../../model/drains/node-drains.ts';
-import { nodeMaintenanceBody } from '../../../../model/drains/node-request.ts';
-import type { ExpectationResult } from '../../../../model/expectation.ts';
+import { checkFields } from '../../../../shared/model/checks/check-schemas.ts';
+import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../shared/model/checks/checks.ts';
+import type { NodeMaintenanceResult } from '../../../../shared/model/drains/node-drains.ts';
+import { nodeMaintenanceBody } from '../../../../shared/model/drains/node-request.ts';
+import type { ExpectationResult } from '../../../../shared/model/expectation.ts';
 import type {
   CurrentRecord,
   DeregistrationResult,
@@ -18,16 +18,16 @@ import type {
   ResignationResult,
   Ttl,
   WatchedRecord,
-} from '../../../../model/records.ts';
-import { presumptions } from '../../../../model/records.ts';
+} from '../../../../shared/model/records.ts';
+import { presumptions } from '../../../../shared/model/records.ts';
 import {
   comparedFields,
   fields,
   type OptionalClientField,
   optionalClientFields,
-} from '../../../../model/stored/fields.ts';
-import { callReportBody } from '../../../../model/validation/call-report-request.ts';
-import { expectationBody } from '../../../../model/validation/expectation-request.ts';
+} from '../../../../shared/model/stored/fields.ts';
+import { callReportBody } from '../../../../shared/model/validation/call-report-request.ts';
+import { expectationBody } from '../../../../shared/model/validation/expectation-request.ts';
 import {
   maintenanceBody,
   metadata,
@@ -35,7 +35,7 @@ import {
   resignationBody,
   targetBody,
   updateBody,
-} from '../../../../model/validation/registration-schemas.ts';
+} from '../../../../shared/model/validation/registration-schemas.ts';
 import { count, type FieldSchemas, fieldsOf, timestamp } from '../fields.ts';
 import { errorCode, id, leaseId, name, revision, status, version, weight } from './common-fields.ts';
 

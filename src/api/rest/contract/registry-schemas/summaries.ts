@@ -1,7 +1,7 @@
 /** The schemas of the reads that summarise the whole registry: the catalog, the search and the overview. */
 
 import { z } from 'zod';
-import { type NodeProblem, nodeProblemKinds } from '../../../../model/nodes/node-problems.ts';
+import { type NodeProblem, nodeProblemKinds } from '../../../../shared/model/nodes/node-problems.ts';
 import type {
   DrainedNode,
   FailedRegion,
@@ -10,9 +10,13 @@ import type {
   Problem,
   SearchHit,
   Silence,
-} from '../../../../model/overview.ts';
-import type { ServiceSummary } from '../../../../model/service.ts';
-import { instanceId, longEnvironmentName, serviceName } from '../../../../model/validation/registration-schemas.ts';
+} from '../../../../shared/model/overview.ts';
+import type { ServiceSummary } from '../../../../shared/model/service.ts';
+import {
+  instanceId,
+  longEnvironmentName,
+  serviceName,
+} from '../../../../shared/model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
 import { drainedInstance, serviceFacts, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';

@@ -1,6 +1,6 @@
-import { membersService } from '../../../../model/members-service.ts';
-import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../../model/records.ts';
+import { membersService } from '../../../../shared/model/members-service.ts';
+import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../../shared/model/records.ts';
 import { session } from '../../../access/session.ts';
 import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
 import { type Action, type ActionKind, labels } from './actions.ts';

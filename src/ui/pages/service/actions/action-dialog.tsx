@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
-import { type DependencyGraph, related } from '../../../../model/dependencies.ts';
-import type { Shortfall } from '../../../../model/drains/guard.ts';
-import { shortfallIn } from '../../../../model/drains/refusal.ts';
-import { RegistryError } from '../../../../model/errors.ts';
-import { defaultWeight, maxWeight } from '../../../../model/maintenance.ts';
-import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../../model/records.ts';
+import { type DependencyGraph, related } from '../../../../shared/model/dependencies.ts';
+import type { Shortfall } from '../../../../shared/model/drains/guard.ts';
+import { shortfallIn } from '../../../../shared/model/drains/refusal.ts';
+import { RegistryError } from '../../../../shared/model/errors.ts';
+import { defaultWeight, maxWeight } from '../../../../shared/model/maintenance.ts';
+import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../../shared/model/records.ts';
 import { askMember } from '../../../access/ask-member.ts';
 import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
 import { RefusedDrain, refusalText } from '../../../parts/actions/drain-refusal.tsx';

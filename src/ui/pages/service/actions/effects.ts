@@ -1,21 +1,21 @@
-import { needsHeartbeats } from '../../../../model/checks/checks.ts';
-import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../model/drains/guard.ts';
-import { shortfallText } from '../../../../model/drains/refusal.ts';
-import { apartFrom, workersOf } from '../../../../model/drains/servers.ts';
-import { endpointsOf } from '../../../../model/endpoints.ts';
-import { electionOf } from '../../../../model/locks/election-groups.ts';
-import { defaultWeight } from '../../../../model/maintenance.ts';
-import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
-import { ownerAdviceOf } from '../../../../model/nodes/owner-advice.ts';
-import type { InstanceRecord } from '../../../../model/records.ts';
+import { needsHeartbeats } from '../../../../shared/model/checks/checks.ts';
+import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/model/drains/guard.ts';
+import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
+import { apartFrom, workersOf } from '../../../../shared/model/drains/servers.ts';
+import { endpointsOf } from '../../../../shared/model/endpoints.ts';
+import { electionOf } from '../../../../shared/model/locks/election-groups.ts';
+import { defaultWeight } from '../../../../shared/model/maintenance.ts';
+import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
+import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
+import type { InstanceRecord } from '../../../../shared/model/records.ts';
 import {
   chosenRecords,
   interfaceNames,
   isServing,
   isTakenAsUp,
   type TrafficInterface,
-} from '../../../../model/traffic.ts';
-import { verdictStates } from '../../../../model/verdict.ts';
+} from '../../../../shared/model/traffic.ts';
+import { verdictStates } from '../../../../shared/model/verdict.ts';
 import { withLabels } from '../../../parts/actions/labelled-shortfall.ts';
 import type { Action, ActionKind } from './actions.ts';
 
@@ -39,7 +39,7 @@ const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceReco
 };
 
 /**
- * Predicts what an action leaves of a service, by the rules in `model/traffic.ts` and `model/drains/guard.ts`.
+ * Predicts what an action leaves of a service, by the rules in `shared/model/traffic.ts` and `shared/model/drains/guard.ts`.
  * @param instances the current instances of the service
  * @param weight the new weight, for the action `weigh`
  */
