@@ -53,7 +53,7 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   ],
   'Members of different clusters never exchange data': ['test/process/founding.gate.test.ts'],
   'A member detects damaged data when it starts': [
-    'test/storage/every-byte.gate.test.ts',
-    'test/storage/crash.gate.test.ts',
+    'test/consensus/storage/every-byte.gate.test.ts',
+    'test/consensus/storage/crash.gate.test.ts',
   ],
 };

@@ -16,8 +16,8 @@ export const isolated: readonly string[] = [
   'test/history/call-report-store.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
   'test/shared/probes/probe-process.gate.test.ts',
-  'test/storage/disk-files.gate.test.ts',
-  'test/transport/grpc/listen-address.gate.test.ts',
+  'test/consensus/storage/disk-files.gate.test.ts',
+  'test/consensus/transport/grpc/listen-address.gate.test.ts',
 ];
 
 /**
@@ -28,8 +28,8 @@ export const background: readonly string[] = [
   'test/linearizability/random-histories.gate.test.ts',
   'test/shared/model/sources/source-puts.gate.test.ts',
   'test/process/python-lint.gate.test.ts',
-  'test/raft/fuzz.gate.test.ts',
-  'test/raft/search/search.gate.test.ts',
+  'test/consensus/raft/fuzz.gate.test.ts',
+  'test/consensus/raft/search/search.gate.test.ts',
   'test/registry/determinism.gate.test.ts',
   'test/registry/key-store.gate.test.ts',
   'test/registry/whole-state.gate.test.ts',
@@ -57,9 +57,9 @@ export const onEachNode: readonly string[] = [
   'test/client/serve/refusal.gate.test.ts',
   'test/client/serve/shutdown.gate.test.ts',
   'test/shared/model/stored/logged-registration.gate.test.ts',
-  'test/transport/grpc/grpc-transport.gate.test.ts',
-  'test/transport/peer-codec.test.ts',
-  'test/transport/tls/peer-tls.gate.test.ts',
+  'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
+  'test/consensus/transport/peer-codec.test.ts',
+  'test/consensus/transport/tls/peer-tls.gate.test.ts',
 ];
 
 /**
@@ -71,8 +71,8 @@ export const onOuterNodes: readonly string[] = [
   'test/api/http/fast-path.gate.test.ts',
   'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
-  'test/transport/grpc/grpc-transport.gate.test.ts',
-  'test/transport/peer-codec.test.ts',
+  'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
+  'test/consensus/transport/peer-codec.test.ts',
 ];
 
 /** These supported versions of Node.js are neither the oldest nor the newest. */

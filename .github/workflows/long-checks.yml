@@ -44,7 +44,7 @@ jobs:
           - name: fleet
             command: npm run simulate -- --world fleet --from $((GITHUB_RUN_NUMBER * 500)) --seeds 500 --jobs 2
           - name: Raft
-            command: RAFT_FUZZ_SEED=$((GITHUB_RUN_NUMBER * 500)) RAFT_FUZZ_SEEDS=500 npx vitest run test/raft/fuzz.gate.test.ts
+            command: RAFT_FUZZ_SEED=$((GITHUB_RUN_NUMBER * 500)) RAFT_FUZZ_SEEDS=500 npx vitest run test/consensus/raft/fuzz.gate.test.ts
           - name: clients
             command: npm run tool -- simulate:clients 24 "$GITHUB_RUN_NUMBER"
           - name: chaos

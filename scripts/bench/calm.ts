@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { databaseFolder, snapshotFolder } from '../../src/storage/folders.ts';
+import { databaseFolder, snapshotFolder } from '../../src/consensus/storage/folders.ts';
 import type { System } from './systems/system.ts';
 
 /** A member waits up to this long between the last change and its snapshot. */

@@ -1,12 +1,12 @@
 import { setTimeout } from 'node:timers/promises';
 import { pino } from 'pino';
+import { MemoryFiles, memoryStorage } from '../../src/consensus/storage/memory-files.ts';
+import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import { Member } from '../../src/member/member.ts';
 import { systemClock, systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../src/shared/model/errors.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import type { RegistrationBody } from '../../src/shared/model/records.ts';
-import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
-import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../../test/harness/silent-metrics.ts';
 
 const environments = ['development', 'staging', 'production'] as const;

@@ -1,6 +1,6 @@
+import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
 import type { Member } from '../../src/member/member.ts';
 import { cursorAfter } from '../../src/shared/model/queries/cursor.ts';
-import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import type { Question } from './query-asker.ts';
 import {
   bodyOf,

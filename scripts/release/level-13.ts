@@ -1,7 +1,12 @@
 import { ManifestClient } from '../../src/client/index.ts';
+import { DiskFiles } from '../../src/consensus/storage/files.ts';
+import {
+  listSnapshots,
+  readSnapshotFile,
+  StagedSnapshot,
+  snapshotPath,
+} from '../../src/consensus/storage/snapshot-file.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
-import { DiskFiles } from '../../src/storage/files.ts';
-import { listSnapshots, readSnapshotFile, StagedSnapshot, snapshotPath } from '../../src/storage/snapshot-file.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { registration } from '../../test/harness/rest.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';

@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { dataFolders } from '../storage/folders.ts';
-import type { ReadGuard } from '../storage/guarded-file.ts';
+import { dataFolders } from '../consensus/storage/folders.ts';
+import type { ReadGuard } from '../consensus/storage/guarded-file.ts';
 
 export interface FileUse {
   /** The configuration file that names the file or its directory. */

@@ -1,8 +1,8 @@
 import { closeSync, fstatSync, lstatSync, openSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { reasonsOf } from '../storage/failures.ts';
-import { dataFolders } from '../storage/folders.ts';
-import { makeDirectory } from '../storage/make-directory.ts';
+import { reasonsOf } from '../consensus/storage/failures.ts';
+import { dataFolders } from '../consensus/storage/folders.ts';
+import { makeDirectory } from '../consensus/storage/make-directory.ts';
 import {
   become,
   belongsTo,

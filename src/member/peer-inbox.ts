@@ -1,5 +1,5 @@
-import type { NodeId } from '../raft/types.ts';
-import { type PeerMessage, storedIndexOf } from '../transport/transport.ts';
+import type { NodeId } from '../consensus/raft/types.ts';
+import { type PeerMessage, storedIndexOf } from '../consensus/transport/transport.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { compareHistory, stopOnDifferentHistory } from './log/history-comparison.ts';
 import type { Parts } from './parts.ts';

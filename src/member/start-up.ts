@@ -1,6 +1,8 @@
+import { initialMembership, memberIds } from '../consensus/raft/membership.ts';
+import { isDamage } from '../consensus/storage/failures.ts';
+import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../consensus/storage/storage.ts';
 import type { History } from '../history/history.ts';
 import { isLocalEvent } from '../history/local-events.ts';
-import { initialMembership, memberIds } from '../raft/membership.ts';
 import { rostersLevel } from '../registry/levels.ts';
 import type { ProjectedState } from '../roster/projected-state.ts';
 import { lapseMs } from '../roster/roster.ts';
@@ -8,8 +10,6 @@ import type { Random } from '../shared/base/clock.ts';
 import type { ReportGuard } from '../shared/base/report-guard.ts';
 import { Scheduler } from '../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../shared/base/slices.ts';
-import { isDamage } from '../storage/failures.ts';
-import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
 import type { MemberFacilities } from './context/facilities.ts';
 import type { MemberSettings } from './context/settings.ts';
 import { readSnapshot } from './log/snapshot-keeper.ts';

@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
-import { checksum } from '../codec/checksum.ts';
-import type { HardState, LogStart, NodeId } from '../raft/types.ts';
-import { reasonsOf } from '../storage/failures.ts';
-import { findDamagedTable } from '../storage/leveldb-tables.ts';
-import { UnknownFormatError } from '../storage/member-file.ts';
-import { StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
+import { checksum } from '../consensus/log-encoding/checksum.ts';
+import type { HardState, LogStart, NodeId } from '../consensus/raft/types.ts';
+import { reasonsOf } from '../consensus/storage/failures.ts';
+import { findDamagedTable } from '../consensus/storage/leveldb-tables.ts';
+import { UnknownFormatError } from '../consensus/storage/member-file.ts';
+import { StorageDamagedError, type StorageIdentity } from '../consensus/storage/storage.ts';
 
 /*
  * Format 5 has two LevelDB databases: the log in the data directory, and the chunks of the snapshot in its folder

@@ -3,17 +3,17 @@ import { access, appendFile, copyFile, link, readdir, rm, symlink } from 'node:f
 import { join, resolve } from 'node:path';
 import { Level } from 'level';
 import type { Logger } from 'pino';
-import { initialMembership } from '../raft/membership.ts';
-import type { NodeId } from '../raft/types.ts';
+import { initialMembership } from '../consensus/raft/membership.ts';
+import type { NodeId } from '../consensus/raft/types.ts';
+import { DurableStorage } from '../consensus/storage/durable-storage.ts';
+import { openFailure } from '../consensus/storage/failures.ts';
+import { DiskFiles, refuseIfLocked } from '../consensus/storage/files.ts';
+import { logFolder, snapshotFolder } from '../consensus/storage/folders.ts';
+import { makeDirectory } from '../consensus/storage/make-directory.ts';
+import { memberPath } from '../consensus/storage/member-file.ts';
+import { StagedSnapshot } from '../consensus/storage/snapshot-file.ts';
+import { StorageDamagedError } from '../consensus/storage/storage.ts';
 import { encodeCapture } from '../registry/snapshot.ts';
-import { DurableStorage } from '../storage/durable-storage.ts';
-import { openFailure } from '../storage/failures.ts';
-import { DiskFiles, refuseIfLocked } from '../storage/files.ts';
-import { logFolder, snapshotFolder } from '../storage/folders.ts';
-import { makeDirectory } from '../storage/make-directory.ts';
-import { memberPath } from '../storage/member-file.ts';
-import { StagedSnapshot } from '../storage/snapshot-file.ts';
-import { StorageDamagedError } from '../storage/storage.ts';
 import { type OldData, readOldData } from './format-5-reader.ts';
 import { finalState } from './format-5-state.ts';
 

@@ -9,17 +9,17 @@ import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
 import { newSecret, writeSecretFile } from '../config/secret-writing.ts';
+import { isMember, memberIds } from '../consensus/raft/membership.ts';
+import type { Membership } from '../consensus/raft/types.ts';
+import { parseAddress } from '../consensus/transport/address.ts';
+import type { GrpcTransport } from '../consensus/transport/grpc/grpc-transport.ts';
 import type { Member } from '../member/member.ts';
 import { unlessInPeers } from '../member/membership/known-members.ts';
 import { isNewLearner, memberRoleOf } from '../member/membership/membership-keeper.ts';
-import { isMember, memberIds } from '../raft/membership.ts';
-import type { Membership } from '../raft/types.ts';
 import { isLoopback } from '../shared/base/loopback.ts';
 import { bestSource, interfaceAddresses } from '../shared/base/own-address.ts';
 import { removeCommand } from '../shared/model/advice/advice-text.ts';
 import { RegistryError } from '../shared/model/errors.ts';
-import { parseAddress } from '../transport/address.ts';
-import type { GrpcTransport } from '../transport/grpc/grpc-transport.ts';
 import { IssuedInvitations } from './security/issued-invitations.ts';
 
 const joinRequest = z.object({

@@ -6,12 +6,12 @@ import { createGrpcServer } from '../api/grpc/server.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import { readOptions } from '../config/options.ts';
+import { memoryStorage } from '../consensus/storage/memory-files.ts';
+import { MemoryNetwork } from '../consensus/transport/memory-transport.ts';
 import { Member } from '../member/member.ts';
 import { compatOf, settingsOf } from '../server/serve-member.ts';
 import { systemRandom } from '../shared/base/runtime/system-facilities.ts';
 import { ProbeProcess } from '../shared/probes/probe-process.ts';
-import { memoryStorage } from '../storage/memory-files.ts';
-import { MemoryNetwork } from '../transport/memory-transport.ts';
 import { MovableClock } from './movable-clock.ts';
 import { type RegionInstance, type RegionOptions, TestRegions } from './test-regions.ts';
 

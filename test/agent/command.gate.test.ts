@@ -92,6 +92,6 @@ test('the agent loads no server, no storage and no other command', () => {
   const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
   const { loaded } = follow(['cli/commands/agent.ts'], imports);
   expect(loaded).toContain('agent/forward/forwarder.ts');
-  const heavy = /^(fastify|@grpc\/|protobufjs|level|undici|(member|server|storage|raft)\/|cli\/commands\/(?!agent))/;
+  const heavy = /^(fastify|@grpc\/|protobufjs|level|undici|(member|server|consensus)\/|cli\/commands\/(?!agent))/;
   expect(loaded.filter((name) => heavy.test(name))).toEqual([]);
 });

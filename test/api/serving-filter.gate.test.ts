@@ -1,7 +1,7 @@
 /** The filter `status=serving` while instances change. `traffic.gate.test.ts` compares it with DNS in every state. */
 
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { MemoryFiles } from '../../src/storage/memory-files.ts';
+import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
 import { call } from '../harness/rest.ts';
 import { useVirtualTime } from '../virtual-time.ts';
 import { bearer, type MemberApis, startMemberApis } from './access/member-apis.ts';

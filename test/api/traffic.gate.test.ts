@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
+import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
 import type { CheckStatus } from '../../src/shared/model/checks/checks.ts';
 import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import {
@@ -12,7 +13,6 @@ import {
   traffic,
   trafficInterfaces,
 } from '../../src/shared/model/traffic.ts';
-import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { copyOf, type RegionCopy } from '../../src/sync/regions/copies.ts';
 import { runPython } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';

@@ -65,7 +65,7 @@ test('a profile shows where the busy time went, by package, by folder of this pr
     {
       nodes: [
         frame(1, '(idle)', ''),
-        frame(2, 'step', 'file:///a/dist/raft/raft.js'),
+        frame(2, 'step', 'file:///a/dist/consensus/raft/raft.js'),
         frame(3, 'send', 'file:///a/node_modules/x/node_modules/@grpc/grpc-js/build/call.js'),
         frame(4, '(garbage collector)', ''),
         frame(5, 'onread', 'node:internal/http2/core'),
@@ -75,10 +75,10 @@ test('a profile shows where the busy time went, by package, by folder of this pr
     },
   ]);
   expect(parts).toEqual([
-    { what: 'this project: raft', share: 0.3 },
+    { what: 'this project: consensus/raft', share: 0.3 },
     { what: '(garbage collector)', share: 0.3 },
     { what: '@grpc/grpc-js', share: 0.2 },
     { what: 'node:http2', share: 0.2 },
   ]);
-  expect(functions[0]).toEqual({ what: 'step raft/raft.js:10', share: 0.3 });
+  expect(functions[0]).toEqual({ what: 'step consensus/raft/raft.js:10', share: 0.3 });
 });

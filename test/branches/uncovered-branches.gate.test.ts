@@ -20,7 +20,9 @@ describe('the branches that test/branches/README.md lists as uncovered', () => {
 
   test('are of the folders that are measured, and each is listed once', () => {
     for (const { file } of listed)
-      expect(file).toMatch(/^src\/(raft|shared\/(base|model|consul|search)|formats|registry|history|views)\//);
+      expect(file).toMatch(
+        /^src\/(consensus\/raft|shared\/(base|model|consul|search)|formats|registry|history|views)\//,
+      );
     expect(new Set(listed.map((each) => JSON.stringify(each))).size).toBe(listed.length);
   });
 });
@@ -30,7 +32,7 @@ describe('a branch that was not taken', () => {
   const at = (line: number) => ({ start: { line } });
   const coverage = (b: FileCoverage['b']): Record<string, FileCoverage> => ({
     one: {
-      path: '/project/src/raft/a.ts',
+      path: '/project/src/consensus/raft/a.ts',
       branchMap: {
         0: { loc: at(2), locations: [at(2), {}] },
         1: { loc: at(3), locations: [at(3), at(3)] },
@@ -41,8 +43,8 @@ describe('a branch that was not taken', () => {
 
   test('is found by its line, even where it is an else that nobody wrote', () => {
     expect(uncoveredBranches(coverage({ 0: [1, 0], 1: [3, 0] }), () => source, '/project')).toEqual([
-      { file: 'src/raft/a.ts', line: 'if (a > 1) b();' },
-      { file: 'src/raft/a.ts', line: 'const c = a ?? 2;' },
+      { file: 'src/consensus/raft/a.ts', line: 'if (a > 1) b();' },
+      { file: 'src/consensus/raft/a.ts', line: 'const c = a ?? 2;' },
     ]);
     expect(uncoveredBranches(coverage({ 0: [1, 1], 1: [3, 2] }), () => source, '/project')).toEqual([]);
   });
@@ -50,19 +52,19 @@ describe('a branch that was not taken', () => {
   test('is explained by its file and its line, and by nothing less', () => {
     const page = [
       '## Other',
-      '- `src/raft/a.ts`: `const other = 1`: not in the list',
+      '- `src/consensus/raft/a.ts`: `const other = 1`: not in the list',
       '## Branches that no test takes',
       'Words.',
-      '- `src/raft/a.ts`: `if (a > 1) b();`: because',
-      '- `src/raft/a.ts`: `` throw `a`; ``: because',
+      '- `src/consensus/raft/a.ts`: `if (a > 1) b();`: because',
+      '- `src/consensus/raft/a.ts`: `` throw `a`; ``: because',
       '## More',
-      '- `src/raft/a.ts`: `const c = a ?? 2;`: too late',
+      '- `src/consensus/raft/a.ts`: `const c = a ?? 2;`: too late',
     ].join('\n');
     const listed = listedBranches(page);
     expect(listed.map(({ line }) => line)).toEqual(['if (a > 1) b();', 'throw `a`;']);
     const uncovered = uncoveredBranches(coverage({ 0: [1, 0], 1: [3, 0] }), () => source, '/project');
-    expect(without(uncovered, listed)).toEqual([{ file: 'src/raft/a.ts', line: 'const c = a ?? 2;' }]);
-    expect(without(uncovered, [{ file: 'src/raft/b.ts', line: 'const c = a ?? 2;' }])).toEqual(uncovered);
+    expect(without(uncovered, listed)).toEqual([{ file: 'src/consensus/raft/a.ts', line: 'const c = a ?? 2;' }]);
+    expect(without(uncovered, [{ file: 'src/consensus/raft/b.ts', line: 'const c = a ?? 2;' }])).toEqual(uncovered);
   });
 
   test('is not explained by a line without a reason, nor by a page without the list', () => {

@@ -6,7 +6,7 @@ const registry = 'src/{shared/{base,base/text,model/**,consul/**,search},formats
 export default defineConfig({
   test: {
     include: [
-      'test/{raft,shared/{base,model,consul},formats,registry,history,views}/**/*.test.ts',
+      'test/{consensus/raft,shared/{base,model,consul},formats,registry,history,views}/**/*.test.ts',
       'test/branches/simulated-seeds.ts',
     ],
     exclude: ['test/shared/base/runtime/**', 'test/history/archive/**'],
@@ -15,11 +15,11 @@ export default defineConfig({
     coverage: {
       enabled: true,
       provider: 'v8',
-      include: ['src/raft/**', registry],
+      include: ['src/consensus/raft/**', registry],
       exclude: ['src/shared/model/advice/advice-text.ts'],
       reporter: ['text', 'json'],
       reportsDirectory: 'coverage',
-      thresholds: { 'src/raft/**': { branches: 98 }, [registry]: { branches: 98 } },
+      thresholds: { 'src/consensus/raft/**': { branches: 98 }, [registry]: { branches: 98 } },
     },
   },
 });

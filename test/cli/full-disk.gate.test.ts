@@ -1,8 +1,8 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { smallDisk } from '../consensus/storage/small-disk.ts';
 import { MemoryCluster } from '../member/memory-cluster.ts';
-import { smallDisk } from '../storage/small-disk.ts';
 import { run } from './command-line.ts';
 
 const cluster = new MemoryCluster();

@@ -7,7 +7,7 @@ import type { ManifestClient } from '../../src/client/manifest-client.ts';
 import type { CallOptions } from '../../src/shared/model/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../api/servers.ts';
-import { PausableProxy } from '../transport/tcp.ts';
+import { PausableProxy } from '../consensus/transport/tcp.ts';
 
 export const noTime: CallOptions = { timeoutMs: 300 };
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ownerGuard } from '../../src/config/owner-rights.ts';
 import { creatingFile, writingAsOwner } from '../../src/config/owner-writes.ts';
-import { makeDirectory } from '../../src/storage/make-directory.ts';
-import { ReadOnlyFiles } from '../../src/storage/read-only-files.ts';
+import { makeDirectory } from '../../src/consensus/storage/make-directory.ts';
+import { ReadOnlyFiles } from '../../src/consensus/storage/read-only-files.ts';
 
 vi.mock('node:fs', async (original) => {
   const real = await original<typeof fs>();

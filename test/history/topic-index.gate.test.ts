@@ -13,9 +13,9 @@ import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts'
 import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import type { Metadata } from '../../src/shared/model/records.ts';
 import type { InstanceFilter } from '../../src/shared/model/service.ts';
+import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { registration } from '../harness/machine-driver.ts';
 import { listed } from '../registry/instances.ts';
-import { SeededRandom } from '../transport/random-messages.ts';
 
 function eventOf(revision: number, name: string, metadata: Metadata = {}, previous?: Instance): RegistryEvent {
   const instance = listed(name, 'one', revision, { registration: registration(name, 'one', metadata) });

@@ -1,7 +1,7 @@
 import { ServerConnection } from '../../src/http2/connection.ts';
 import { frameFlag, frameType } from '../../src/http2/frames.ts';
 import type { Stream } from '../../src/http2/stream.ts';
-import { type RandomInteger, seededRandom } from '../raft/harness/random.ts';
+import { type RandomInteger, seededRandom } from '../consensus/raft/harness/random.ts';
 import { block, frame, numbers, opening, post, settings } from './frames.ts';
 import { responseHead, testOptions } from './peer.ts';
 

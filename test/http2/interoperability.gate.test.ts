@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import http2, { type ClientHttp2Session } from 'node:http2';
 import { beforeEach, expect, test } from 'vitest';
 import type { FieldLine } from '../../src/http2/hpack/tables.ts';
-import { seededRandom } from '../raft/harness/random.ts';
+import { seededRandom } from '../consensus/raft/harness/random.ts';
 import { destroySession } from './destroy-session.ts';
 import { responseHead } from './peer.ts';
 import { listen } from './socket-server.ts';

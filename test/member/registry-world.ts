@@ -1,3 +1,4 @@
+import type { ForwardedCommand } from '../../src/consensus/transport/transport.ts';
 import { History } from '../../src/history/history.ts';
 import { withOrigin } from '../../src/member/checks/check-origin.ts';
 import type { MemberContext } from '../../src/member/context/member-context.ts';
@@ -9,7 +10,6 @@ import { WatchHub } from '../../src/member/service/watch-hub.ts';
 import { type ClientCommand, decodeClientCommand } from '../../src/registry/commands.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
-import type { ForwardedCommand } from '../../src/transport/transport.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 import { testContext, testReports } from './test-context.ts';
 

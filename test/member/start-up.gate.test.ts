@@ -1,13 +1,13 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
+import { initialMembership } from '../../src/consensus/raft/membership.ts';
+import { MemoryFiles, memoryStorage } from '../../src/consensus/storage/memory-files.ts';
+import { StagedSnapshot } from '../../src/consensus/storage/snapshot-file.ts';
+import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { openOrInitialise } from '../../src/member/start-up.ts';
-import { initialMembership } from '../../src/raft/membership.ts';
 import { systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
-import { StagedSnapshot } from '../../src/storage/snapshot-file.ts';
-import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 import { HandClock } from './hand-clock.ts';
 

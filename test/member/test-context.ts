@@ -1,20 +1,20 @@
 import { pino } from 'pino';
+import { initialMembership } from '../../src/consensus/raft/membership.ts';
+import { Raft } from '../../src/consensus/raft/raft.ts';
+import type { RaftCore } from '../../src/consensus/raft/types.ts';
+import { memoryStorage } from '../../src/consensus/storage/memory-files.ts';
+import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import type { MemberFacilities } from '../../src/member/context/facilities.ts';
 import type { MemberContext, Reports } from '../../src/member/context/member-context.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
-import { initialMembership } from '../../src/raft/membership.ts';
-import { Raft } from '../../src/raft/raft.ts';
-import type { RaftCore } from '../../src/raft/types.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
 import { ReportGuard } from '../../src/shared/base/report-guard.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import { memoryStorage } from '../../src/storage/memory-files.ts';
-import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
+import { testConfig } from '../consensus/raft/harness/fixtures.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
-import { testConfig } from '../raft/harness/fixtures.ts';
 
 /** The defaults of a member `a` in a cluster with `b` and `c`. */
 export const testSettings: MemberSettings = {

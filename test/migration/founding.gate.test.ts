@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Founder } from '../../src/consensus/raft/types.ts';
 import { Founding } from '../../src/member/membership/founding.ts';
-import type { Founder } from '../../src/raft/types.ts';
 import { has } from '../../src/shared/model/advice/findings.ts';
 
 type Data = Pick<Founder, 'restored' | 'migratedIndex'>;

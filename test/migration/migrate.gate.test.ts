@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { DurableStorage } from '../../src/consensus/storage/durable-storage.ts';
+import { DiskFiles } from '../../src/consensus/storage/files.ts';
+import { ReadOnlyFiles } from '../../src/consensus/storage/read-only-files.ts';
 import { readSnapshot } from '../../src/member/log/snapshot-keeper.ts';
 import { type MigratingMember, migrate } from '../../src/migration/migrate.ts';
 import type { ProjectedState } from '../../src/roster/projected-state.ts';
 import { processScheduler } from '../../src/shared/base/runtime/scheduler.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
-import { DiskFiles } from '../../src/storage/files.ts';
-import { ReadOnlyFiles } from '../../src/storage/read-only-files.ts';
 import { hashOf } from '../harness/machine-driver.ts';
 import { unpackOldData } from './old-data.ts';
 

@@ -4,9 +4,9 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
+import { PausableProxy } from '../consensus/transport/tcp.ts';
 import { fastProgram } from '../harness/cluster.ts';
 import { waitFor } from '../harness/wait-for.ts';
-import { PausableProxy } from '../transport/tcp.ts';
 import { inOrder, LockedWriters, type LockProcess, startLock } from './locked-writers.ts';
 
 let registry: TestRegistry;

@@ -1,11 +1,11 @@
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { lanePath, toBuffer } from '../../src/consensus/transport/grpc/peer-service.ts';
+import { encodeBatch } from '../../src/consensus/transport/peer-codec.ts';
+import { clientOptions, peerTls } from '../../src/consensus/transport/tls/peer-tls.ts';
+import { ServerNames } from '../../src/consensus/transport/tls/server-names.ts';
+import { type PeerMessage, PROTOCOL_VERSION } from '../../src/consensus/transport/transport.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
-import { lanePath, toBuffer } from '../../src/transport/grpc/peer-service.ts';
-import { encodeBatch } from '../../src/transport/peer-codec.ts';
-import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
-import { ServerNames } from '../../src/transport/tls/server-names.ts';
-import { type PeerMessage, PROTOCOL_VERSION } from '../../src/transport/transport.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 

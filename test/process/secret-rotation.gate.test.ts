@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
+import { clientOptions, peerTls } from '../../src/consensus/transport/tls/peer-tls.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';

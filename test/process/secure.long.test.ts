@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
-import { clientAuthorities } from '../../src/transport/tls/client-certificates.ts';
+import { clientAuthorities } from '../../src/consensus/transport/tls/client-certificates.ts';
 import { Cluster, clusterSecret, patientRequests } from '../harness/cluster.ts';
 import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
 import { closing, load, until } from './client-load.ts';

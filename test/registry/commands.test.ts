@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { loadCodec } from '../../src/codec/load-proto.ts';
+import { loadCodec } from '../../src/consensus/log-encoding/load-proto.ts';
 import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
 import {
   decodeClientCommand,
@@ -11,9 +11,9 @@ import {
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { checkStatuses } from '../../src/shared/model/checks/checks.ts';
 import type { Command } from '../../src/shared/model/machine.ts';
+import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import type { Complete } from '../fields/samples.ts';
 import { captureOf, hashOf, MachineDriver, registration, stateOf } from '../harness/machine-driver.ts';
-import { SeededRandom } from '../transport/random-messages.ts';
 import { sessionRequest } from './locks/lock-commands.ts';
 import { RandomLog } from './random-commands.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';

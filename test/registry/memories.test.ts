@@ -9,7 +9,7 @@ import { memoryBudget } from '../../src/shared/base/runtime/memory-budget.ts';
 import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
 import type { Tombstone } from '../../src/shared/model/machine.ts';
 import { maxIdCharacters, maxNameCharacters } from '../../src/shared/model/validation/registration-schemas.ts';
-import { SeededRandom } from '../transport/random-messages.ts';
+import { SeededRandom } from '../consensus/transport/random-messages.ts';
 
 const tombstone = (id: string, atLeaseMs: number): Tombstone => ({
   name: 'svc',

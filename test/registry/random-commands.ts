@@ -10,9 +10,9 @@ import { runSteps } from '../../src/shared/model/drains/runs.ts';
 import type { KeyOperation } from '../../src/shared/model/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/shared/model/machine.ts';
 import type { Metadata, Registration } from '../../src/shared/model/records.ts';
+import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { sample } from '../fields/samples.ts';
 import { captureOf, entry } from '../harness/machine-driver.ts';
-import { SeededRandom } from '../transport/random-messages.ts';
 import { claimIdOf, sessionRequest } from './locks/lock-commands.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 

@@ -1,11 +1,11 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { readOptions } from '../../src/config/options.ts';
+import { initialMembership, isMember } from '../../src/consensus/raft/membership.ts';
+import type { Membership } from '../../src/consensus/raft/types.ts';
+import type { GrpcTransport } from '../../src/consensus/transport/grpc/grpc-transport.ts';
 import type { Member } from '../../src/member/member.ts';
-import { initialMembership, isMember } from '../../src/raft/membership.ts';
-import type { Membership } from '../../src/raft/types.ts';
 import { type Admission, Inviter } from '../../src/server/inviter.ts';
-import type { GrpcTransport } from '../../src/transport/grpc/grpc-transport.ts';
 
 const admin = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null } as const;
 

@@ -1,9 +1,9 @@
 import { type Logger, pino } from 'pino';
+import type { RaftStatus } from '../../src/consensus/raft/types.ts';
+import { DurableStorage } from '../../src/consensus/storage/durable-storage.ts';
+import { StorageDamagedError } from '../../src/consensus/storage/storage.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { Member } from '../../src/member/member.ts';
-import type { RaftStatus } from '../../src/raft/types.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
-import { StorageDamagedError } from '../../src/storage/storage.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 import { ConsensusChecks } from './consensus-checks.ts';
 import { SimulatedDisk } from './disk.ts';

@@ -1,7 +1,7 @@
-import { checksum } from '../../src/codec/checksum.ts';
-import type { Entry, HardState, LogWrite, RaftStatus, SnapshotMeta } from '../../src/raft/types.ts';
-import type { OpenedStorage } from '../../src/storage/storage.ts';
-import type { PeerMessage } from '../../src/transport/transport.ts';
+import { checksum } from '../../src/consensus/log-encoding/checksum.ts';
+import type { Entry, HardState, LogWrite, RaftStatus, SnapshotMeta } from '../../src/consensus/raft/types.ts';
+import type { OpenedStorage } from '../../src/consensus/storage/storage.ts';
+import type { PeerMessage } from '../../src/consensus/transport/transport.ts';
 import type { SimulatedWorld } from './world.ts';
 
 type Write = Pick<LogWrite, 'hardState' | 'entries' | 'snapshot'>;

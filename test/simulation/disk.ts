@@ -1,9 +1,9 @@
-import type { DataFile, Files } from '../../src/storage/files.ts';
-import { sectorBytes } from '../../src/storage/frame.ts';
-import { isBlank } from '../../src/storage/log-recovery.ts';
-import { decodeMember, type MemberRecord, memberPath } from '../../src/storage/member-file.ts';
-import { MemoryContent } from '../../src/storage/memory-files.ts';
-import { StorageLockedError } from '../../src/storage/storage.ts';
+import type { DataFile, Files } from '../../src/consensus/storage/files.ts';
+import { sectorBytes } from '../../src/consensus/storage/frame.ts';
+import { isBlank } from '../../src/consensus/storage/log-recovery.ts';
+import { decodeMember, type MemberRecord, memberPath } from '../../src/consensus/storage/member-file.ts';
+import { MemoryContent } from '../../src/consensus/storage/memory-files.ts';
+import { StorageLockedError } from '../../src/consensus/storage/storage.ts';
 import { never, type SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { SimulatedWorld } from './world.ts';

@@ -1,7 +1,7 @@
+import { generationOf, isJoint, isVoter, learnerRoleOf } from '../../src/consensus/raft/membership.ts';
+import type { Membership } from '../../src/consensus/raft/types.ts';
+import { memberPath } from '../../src/consensus/storage/member-file.ts';
 import { directoriesOf } from '../../src/member/membership/known-members.ts';
-import { generationOf, isJoint, isVoter, learnerRoleOf } from '../../src/raft/membership.ts';
-import type { Membership } from '../../src/raft/types.ts';
-import { memberPath } from '../../src/storage/member-file.ts';
 import { Disturbances } from './disturbances.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { DurableStorage } from '../../src/consensus/storage/durable-storage.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/backup/backup-files.ts';
 import { Member } from '../../src/member/member.ts';
@@ -10,7 +11,6 @@ import { RegistryError } from '../../src/shared/model/errors.ts';
 import { unpackRegistration } from '../../src/shared/model/instance-header.ts';
 import type { MemberRole } from '../../src/shared/model/member-role.ts';
 import type { Registration } from '../../src/shared/model/records.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 import { segmentBytes } from './cluster.ts';
 import { type DirectoryCopy, SimulatedDisk } from './disk.ts';

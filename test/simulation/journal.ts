@@ -1,4 +1,4 @@
-import type { Entry } from '../../src/raft/types.ts';
+import type { Entry } from '../../src/consensus/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';

@@ -7,10 +7,10 @@
  * - A stored event is the event of the log. An event is omitted only if its instance has had no trouble.
  */
 
+import type { Entry } from '../../src/consensus/raft/types.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { isOmitted } from '../../src/history/omitted-events.ts';
 import type { Member } from '../../src/member/member.ts';
-import type { Entry } from '../../src/raft/types.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
 import type { RegistryEvent } from '../../src/shared/model/machine.ts';
 import { HistoryDisk } from './history-disk.ts';

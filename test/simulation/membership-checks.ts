@@ -1,5 +1,5 @@
-import { isJoint, isMember, learnerRoleOf } from '../../src/raft/membership.ts';
-import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
+import { isJoint, isMember, learnerRoleOf } from '../../src/consensus/raft/membership.ts';
+import type { Membership, NodeId, RaftStatus } from '../../src/consensus/raft/types.ts';
 import type { MemberRole } from '../../src/shared/model/member-role.ts';
 import type { SimulatedWorld } from './world.ts';
 

@@ -1,7 +1,7 @@
+import { isJoint, isMember, memberIds } from '../../src/consensus/raft/membership.ts';
+import type { Membership, NodeId, RaftStatus } from '../../src/consensus/raft/types.ts';
 import { directoriesOf } from '../../src/member/membership/known-members.ts';
 import { memberRoleOf, uselessReplacement, votesSoon } from '../../src/member/membership/membership-keeper.ts';
-import { isJoint, isMember, memberIds } from '../../src/raft/membership.ts';
-import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
 import { Disturbances } from './disturbances.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import { type Invited, MembershipChecks } from './membership-checks.ts';

@@ -1,15 +1,15 @@
-import type { NodeId } from '../../src/raft/types.ts';
-import { Directions } from '../../src/transport/directions.ts';
-import type { PeerLane } from '../../src/transport/lanes.ts';
-import { laneOf } from '../../src/transport/limits.ts';
-import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
+import type { NodeId } from '../../src/consensus/raft/types.ts';
+import { Directions } from '../../src/consensus/transport/directions.ts';
+import type { PeerLane } from '../../src/consensus/transport/lanes.ts';
+import { laneOf } from '../../src/consensus/transport/limits.ts';
+import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import type {
   ConnectionProblem,
   PeerIdentity,
   PeerMessage,
   Transport,
   TransportHandler,
-} from '../../src/transport/transport.ts';
+} from '../../src/consensus/transport/transport.ts';
 import type { SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { SimulatedWorld } from './world.ts';

@@ -1,4 +1,4 @@
-import type { Founder, LogWrite, Membership, NodeId, SnapshotMeta } from '../../src/raft/types.ts';
+import type { Founder, LogWrite, Membership, NodeId, SnapshotMeta } from '../../src/consensus/raft/types.ts';
 import type {
   OpenedStorage,
   SnapshotReader,
@@ -7,7 +7,7 @@ import type {
   StorageDamagedError,
   StorageIdentity,
   StoredSnapshot,
-} from '../../src/storage/storage.ts';
+} from '../../src/consensus/storage/storage.ts';
 
 export interface StorageObserver {
   opened(opened: OpenedStorage): void;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { DataFile } from '../../src/storage/files.ts';
-import { sectorBytes } from '../../src/storage/frame.ts';
+import type { DataFile } from '../../src/consensus/storage/files.ts';
+import { sectorBytes } from '../../src/consensus/storage/frame.ts';
 import { SimulatedDisk } from './disk.ts';
 import { EventQueue } from './event-queue.ts';
 import { SimulatedProcess } from './process.ts';

@@ -1,5 +1,5 @@
+import type { Entry, RaftStatus } from '../../src/consensus/raft/types.ts';
 import { maxTickCreditMs, vouchMs } from '../../src/member/context/settings.ts';
-import type { Entry, RaftStatus } from '../../src/raft/types.ts';
 import { requestIdOf } from '../../src/registry/commands.ts';
 import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';

@@ -39,7 +39,9 @@ describe('the folders of src', () => {
   });
 
   test('raft and http2 import no package', () => {
-    expect(imports.filter(({ from, isPackage }) => isPackage && /^(raft|http2)\//.test(from)).map(shown)).toEqual([]);
+    expect(
+      imports.filter(({ from, isPackage }) => isPackage && /^(consensus\/raft|http2)\//.test(from)).map(shown),
+    ).toEqual([]);
   });
 
   test('the state machine and its views import no package that does I/O', () => {

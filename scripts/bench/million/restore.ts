@@ -1,11 +1,11 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file.ts';
 import { backUpDirectory, readBackupFile, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
 import { instanceOf } from '../../../src/registry/catalog/packed-registration.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../../src/registry/snapshot.ts';
 import { registrationFromJson, written } from '../../../src/shared/model/stored/logged-registration.ts';
-import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { fillText } from '../load/template.ts';
 import { records, servicesCount } from '../records.ts';
 import type { Stage } from '../scenario.ts';

@@ -51,7 +51,7 @@ function shares(totals: ReadonlyMap<string, number>, all: number): Share[] {
 function partOf(url: string, functionName: string): string {
   const library = [...url.matchAll(/node_modules\/((?:@[^/]+\/)?[^/]+)/g)].at(-1)?.[1];
   if (library) return library;
-  const own = /\/dist\/([^/]+)\//.exec(url)?.[1];
+  const own = /\/dist\/([^/]+(?:\/[^/]+)?)\//.exec(url)?.[1];
   if (own) return `this project: ${own}`;
   if (url.startsWith('node:')) return url.replace('node:internal/', 'node:').split('/')[0] ?? url;
   return functionName.startsWith('(') ? functionName : 'native';

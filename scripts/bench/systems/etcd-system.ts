@@ -3,7 +3,10 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Client } from '@grpc/grpc-js';
-import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import {
+  clientAuthorities,
+  issueClientPortCertificate,
+} from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { clusterSecret, freePorts } from '../../../test/harness/cluster.ts';
 import { waitFor } from '../../../test/harness/wait-for.ts';
 import type { Access } from '../load/load.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { checksum } from '../../codec/checksum.ts';
+import { checksum } from '../../consensus/log-encoding/checksum.ts';
 
 /*
  * An ETag is compared only with other ETags of the same URL (RFC 9110, 8.8), so a short checksum of the query is enough.

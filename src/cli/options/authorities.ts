@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
-import { clientAuthorities } from '../../transport/tls/client-certificates.ts';
+import { clientAuthorities } from '../../consensus/transport/tls/client-certificates.ts';
 
 /**
  * Returns the CA of the cluster together with the CAs that Node.js trusts by default, because a member or a proxy can

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { MemberOptions } from '../../config/options.ts';
+import { memberPath } from '../../consensus/storage/member-file.ts';
 import { optionsFileIn } from '../../server/member-files.ts';
-import { memberPath } from '../../storage/member-file.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 /** This file says that `setup` has installed the member. It is separate, so that no edit of the configuration loses it. */

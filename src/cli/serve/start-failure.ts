@@ -1,6 +1,6 @@
+import { DirectoryError } from '../../consensus/storage/make-directory.ts';
+import { StorageLockedError } from '../../consensus/storage/storage.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { DirectoryError } from '../../storage/make-directory.ts';
-import { StorageLockedError } from '../../storage/storage.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { type ListeningPort, noSuchAddress, portsForbidden, portsInUse } from './ports.ts';
 

@@ -1,7 +1,7 @@
+import { freeBytesIn } from '../../consensus/storage/free-space.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
-import { freeBytesIn } from '../../storage/free-space.ts';
 import { type Database, syncLogs } from './archive-pages.ts';
 
 /** Nothing is written with less free space than this: after a failed write, LevelDB can refuse all later writes. */

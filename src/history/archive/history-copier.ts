@@ -1,5 +1,5 @@
-import type { NodeId } from '../../raft/types.ts';
-import type { HistoryPageMessage, HistoryRequest } from '../../transport/transport.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
+import type { HistoryPageMessage, HistoryRequest } from '../../consensus/transport/transport.ts';
 import { decodeEvents, encodePage } from '../event-page.ts';
 import type { EventArchive } from './event-archive.ts';
 

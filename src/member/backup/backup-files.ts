@@ -3,7 +3,21 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { decodeMembership } from '../../raft/membership.ts';
+import { decodeMembership } from '../../consensus/raft/membership.ts';
+import { DurableStorage } from '../../consensus/storage/durable-storage.ts';
+import { DamagedDirectoryError } from '../../consensus/storage/failures.ts';
+import { type DataFile, DiskFiles, type Files } from '../../consensus/storage/files.ts';
+import { openGuarded, type ReadGuard } from '../../consensus/storage/guarded-file.ts';
+import { memberPath } from '../../consensus/storage/member-file.ts';
+import { ReadOnlyFiles } from '../../consensus/storage/read-only-files.ts';
+import {
+  type Description,
+  listSnapshots,
+  readSnapshotFile,
+  StagedSnapshot,
+  snapshotPath,
+} from '../../consensus/storage/snapshot-file.ts';
+import { StorageDamagedError } from '../../consensus/storage/storage.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
 import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import {
@@ -16,20 +30,6 @@ import {
 import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../shared/model/consul/indexes.ts';
-import { DurableStorage } from '../../storage/durable-storage.ts';
-import { DamagedDirectoryError } from '../../storage/failures.ts';
-import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';
-import { openGuarded, type ReadGuard } from '../../storage/guarded-file.ts';
-import { memberPath } from '../../storage/member-file.ts';
-import { ReadOnlyFiles } from '../../storage/read-only-files.ts';
-import {
-  type Description,
-  listSnapshots,
-  readSnapshotFile,
-  StagedSnapshot,
-  snapshotPath,
-} from '../../storage/snapshot-file.ts';
-import { StorageDamagedError } from '../../storage/storage.ts';
 import { readSnapshot } from '../log/snapshot-keeper.ts';
 import { identityOf } from '../membership/founding.ts';
 import { type BackupOrigin, encodeBackup } from './backup.ts';

@@ -1,5 +1,5 @@
 import { rm, stat } from 'node:fs/promises';
-import { freeBytesIn } from '../../storage/free-space.ts';
+import { freeBytesIn } from '../../consensus/storage/free-space.ts';
 import { BackupError, readBackup } from './backup-files.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { makeDirectory } from '../../consensus/storage/make-directory.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
-import { makeDirectory } from '../../storage/make-directory.ts';
 import { saveBackup } from './backup-files.ts';
 import { BackupRoom, type DataDisk, NoRoomError } from './backup-room.ts';
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { memberIds } from '../../raft/membership.ts';
-import type { Membership } from '../../raft/types.ts';
+import { memberIds } from '../../consensus/raft/membership.ts';
+import type { Membership } from '../../consensus/raft/types.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import { membersService } from '../../shared/model/members-service.ts';

@@ -1,6 +1,6 @@
 import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ReadGuard } from '../../storage/guarded-file.ts';
+import type { ReadGuard } from '../../consensus/storage/guarded-file.ts';
 import type { RecordedOptions } from './backup.ts';
 
 /**

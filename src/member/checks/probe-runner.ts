@@ -1,5 +1,5 @@
-import { memberIds } from '../../raft/membership.ts';
-import type { NodeId } from '../../raft/types.ts';
+import { memberIds } from '../../consensus/raft/membership.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { asOutput, type CheckResult, isProbed, type ProbeResult } from '../../shared/model/checks/checks.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { type CheckPlace, Confirmations } from './confirmations.ts';

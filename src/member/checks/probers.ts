@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import type { CheckOrigin } from '../../shared/model/checks/checks.ts';
 import { endpointOf } from '../../shared/model/endpoints.ts';

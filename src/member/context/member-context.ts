@@ -1,9 +1,9 @@
-import type { NodeId, RaftCore, RaftStanding } from '../../raft/types.ts';
+import type { NodeId, RaftCore, RaftStanding } from '../../consensus/raft/types.ts';
+import type { PeerMessage } from '../../consensus/transport/transport.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import type { Command } from '../../shared/model/machine.ts';
-import type { PeerMessage } from '../../transport/transport.ts';
 import type { MemberFacilities } from './facilities.ts';
 import type { MemberSettings } from './settings.ts';
 

@@ -1,5 +1,5 @@
-import type { NodeId } from '../../raft/types.ts';
-import type { LeaseClockReport } from '../../transport/transport.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
+import type { LeaseClockReport } from '../../consensus/transport/transport.ts';
 
 export const sampleMs = 1_000;
 

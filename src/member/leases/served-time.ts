@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { type LeaseProgress, roundMs } from '../../shared/base/runtime/backlog.ts';
 import type { MemberSettings } from '../context/settings.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import type { SlowPeriod } from '../../shared/model/machine.ts';
 import { sampleMs, samplesToChange, slowSpeed } from './lease-clock-monitor.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 
 export interface CallLimits {

@@ -1,5 +1,5 @@
-import { memberIds } from '../../raft/membership.ts';
-import type { Membership, VoteResponse } from '../../raft/types.ts';
+import { memberIds } from '../../consensus/raft/membership.ts';
+import type { Membership, VoteResponse } from '../../consensus/raft/types.ts';
 import { causesLevel } from '../../registry/levels.ts';
 import type { NotedMember, OpenTermCommand } from '../../shared/model/machine.ts';
 import type { MemberContext } from '../context/member-context.ts';

@@ -1,4 +1,4 @@
-import type { MemberReport } from '../../transport/transport.ts';
+import type { MemberReport } from '../../consensus/transport/transport.ts';
 import { upToDateMs } from './replicated-log.ts';
 
 /** This is much longer than an election or a burst of writes delays a healthy member. */

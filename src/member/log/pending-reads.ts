@@ -1,4 +1,4 @@
-import type { ReadState } from '../../raft/types.ts';
+import type { ReadState } from '../../consensus/raft/types.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import { noLeader, unconfirmed } from './call-errors.ts';

@@ -1,4 +1,11 @@
-import type { Entry, NodeId, TermOpening } from '../../raft/types.ts';
+import type { Entry, NodeId, TermOpening } from '../../consensus/raft/types.ts';
+import { rebuildAdvice } from '../../consensus/storage/failures.ts';
+import type {
+  ForwardCommands,
+  ForwardedCommand,
+  ForwardedError,
+  ForwardRejected,
+} from '../../consensus/transport/transport.ts';
 import {
   type ClientCommand,
   type DecodedCommand,
@@ -17,8 +24,6 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { Command, RegistryEvent, Stamp } from '../../shared/model/machine.ts';
 import type { Registration } from '../../shared/model/records.ts';
-import { rebuildAdvice } from '../../storage/failures.ts';
-import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { overloaded } from './call-errors.ts';
 import type { ClusterNotes } from './cluster-notes.ts';

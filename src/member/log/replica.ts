@@ -1,5 +1,5 @@
-import { payloadBytes } from '../../raft/log.ts';
-import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../raft/types.ts';
+import { payloadBytes } from '../../consensus/raft/log.ts';
+import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../consensus/raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Sliced } from '../../shared/base/slices.ts';

@@ -1,4 +1,4 @@
-import type { Entry } from '../../raft/types.ts';
+import type { Entry } from '../../consensus/raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
 import type { Command, CommandResult, RenewedLease } from '../../shared/model/machine.ts';

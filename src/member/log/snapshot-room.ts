@@ -1,4 +1,4 @@
-import { diskReserveBytes } from '../../storage/disk-reserve.ts';
+import { diskReserveBytes } from '../../consensus/storage/disk-reserve.ts';
 import type { MemberFacilities } from '../context/facilities.ts';
 
 const retryAfterMs = 10_000;

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { adviceOf, type Finding, has } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';

@@ -1,4 +1,4 @@
-import type { OperatorRequest } from '../../transport/transport.ts';
+import type { OperatorRequest } from '../../consensus/transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 /** Sends a request to the leader, which may be this member. The request is dropped if there is no leader. */

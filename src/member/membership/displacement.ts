@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 
 /** How long a claim stays valid. Members repeat their introduction once a second to a member outside their cluster. */
 const countsForMs = 3_000;

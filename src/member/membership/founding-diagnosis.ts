@@ -1,9 +1,9 @@
-import { generationOf, isMember, memberIds } from '../../raft/membership.ts';
-import type { Founder, Membership, NodeId } from '../../raft/types.ts';
+import { generationOf, isMember, memberIds } from '../../consensus/raft/membership.ts';
+import type { Founder, Membership, NodeId } from '../../consensus/raft/types.ts';
+import type { ConnectionProblem, Introduction } from '../../consensus/transport/transport.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import type { ConnectionProblem, Introduction } from '../../transport/transport.ts';
 import { areSameFounders, directoriesOf } from './known-members.ts';
 
 /** The last introduction of a peer. */

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import { generationOf, isMember, isValidMembership, memberIds } from '../../raft/membership.ts';
-import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../../raft/types.ts';
+import { generationOf, isMember, isValidMembership, memberIds } from '../../consensus/raft/membership.ts';
+import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../../consensus/raft/types.ts';
+import type { Introduction } from '../../consensus/transport/transport.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import type { Introduction } from '../../transport/transport.ts';
 import { Displacement } from './displacement.ts';
 import {
   diagnoseMember,

@@ -1,5 +1,5 @@
-import { generationOf, isMember, memberIds } from '../../raft/membership.ts';
-import type { Founder, JoinedMember, Membership, NodeId } from '../../raft/types.ts';
+import { generationOf, isMember, memberIds } from '../../consensus/raft/membership.ts';
+import type { Founder, JoinedMember, Membership, NodeId } from '../../consensus/raft/types.ts';
 
 interface KnownMembership {
   readonly appliedIndex: number;

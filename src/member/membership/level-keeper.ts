@@ -1,5 +1,5 @@
-import { memberIds } from '../../raft/membership.ts';
-import type { NodeId } from '../../raft/types.ts';
+import { memberIds } from '../../consensus/raft/membership.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { firstLevel, levelOf } from '../../registry/levels.ts';
 import { names } from '../../shared/model/advice/advice-text.ts';
 import type { Command } from '../../shared/model/machine.ts';

@@ -1,13 +1,20 @@
 import type { Logger } from 'pino';
-import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../raft/membership.ts';
-import type { Founder, JoinedMember, Membership, NextMembership, NodeId, RaftStatus } from '../../raft/types.ts';
+import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../consensus/raft/membership.ts';
+import type {
+  Founder,
+  JoinedMember,
+  Membership,
+  NextMembership,
+  NodeId,
+  RaftStatus,
+} from '../../consensus/raft/types.ts';
+import { isAddress } from '../../consensus/transport/address.ts';
+import { RepeatedReasons } from '../../consensus/transport/grpc/repeated-reasons.ts';
+import type { OperatorRequest } from '../../consensus/transport/transport.ts';
 import { memberRolesLevel } from '../../registry/levels.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
-import { isAddress } from '../../transport/address.ts';
-import { RepeatedReasons } from '../../transport/grpc/repeated-reasons.ts';
-import type { OperatorRequest } from '../../transport/transport.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';

@@ -1,5 +1,5 @@
-import { isMember } from '../../raft/membership.ts';
-import type { NodeId } from '../../raft/types.ts';
+import { isMember } from '../../consensus/raft/membership.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { names, useRecover } from '../../shared/model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../shared/model/advice/commit-ability.ts';
 import { RegistryError } from '../../shared/model/errors.ts';

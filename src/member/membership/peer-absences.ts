@@ -1,5 +1,5 @@
-import { generationOf } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import { generationOf } from '../../consensus/raft/membership.ts';
+import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 
 const tickMs = 1_000;
 

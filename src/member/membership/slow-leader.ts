@@ -1,4 +1,4 @@
-import type { RaftStatus } from '../../raft/types.ts';
+import type { RaftStatus } from '../../consensus/raft/types.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { maxTickCreditMs } from '../context/settings.ts';
 import { successorOf } from './membership-keeper.ts';

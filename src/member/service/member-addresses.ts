@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { LocalCluster } from '../status/local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 
 /** A machine is forgotten when it has sent no report for this long. Members report once a second. */
 const recentMs = 10_000;

@@ -1,5 +1,5 @@
-import { memberIds } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import { memberIds } from '../../consensus/raft/membership.ts';
+import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import type { FindingCode } from '../../shared/model/advice/sentences.ts';
 import type { HeardReport } from './member-reports.ts';

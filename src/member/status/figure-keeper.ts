@@ -1,4 +1,4 @@
-import type { NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { byFigure, type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
 

@@ -1,7 +1,8 @@
+import { isMember, memberIds } from '../../consensus/raft/membership.ts';
+import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
+import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
 import type { CallReportStore } from '../../history/call-report-store.ts';
 import type { RefusalRecord } from '../../history/refusal-record.ts';
-import { isMember, memberIds } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { latestLevel } from '../../registry/levels.ts';
 import { restorePauseMs } from '../../registry/locks/locks.ts';
@@ -23,7 +24,6 @@ import type {
   StatusOptions,
   Watcher,
 } from '../../shared/model/service.ts';
-import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';

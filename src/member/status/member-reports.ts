@@ -1,5 +1,5 @@
-import type { NodeId } from '../../raft/types.ts';
-import type { MemberReport } from '../../transport/transport.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
+import type { MemberReport } from '../../consensus/transport/transport.ts';
 
 /** A member that sent no report for this long counts as unreachable. */
 export const reachableMs = 3_500;

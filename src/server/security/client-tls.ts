@@ -7,10 +7,10 @@ import { hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/member-options.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { tlsOf } from '../../config/security.ts';
+import { parseAddress } from '../../consensus/transport/address.ts';
+import { clientAuthorities, issueClientPortCertificate } from '../../consensus/transport/tls/client-certificates.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { Validity } from '../../shared/model/advice/expiry.ts';
-import { parseAddress } from '../../transport/address.ts';
-import { clientAuthorities, issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
 import { expiryLog } from './certificate-expiry.ts';
 
 /** A new connection causes the certificate files to be read again, at most this often. */

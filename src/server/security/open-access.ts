@@ -5,11 +5,11 @@
 
 import type { MemberOptions } from '../../config/member-options.ts';
 import { anonymousOf } from '../../config/security.ts';
+import type { NodeId } from '../../consensus/raft/types.ts';
+import type { PeerMessage } from '../../consensus/transport/transport.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
-import type { NodeId } from '../../raft/types.ts';
 import { type AnonymousRight, anonymousRights } from '../../shared/model/tokens.ts';
-import type { PeerMessage } from '../../transport/transport.ts';
 import { optionDigestsOf } from '../option-records.ts';
 
 const openness: Readonly<Record<AnonymousRight, number>> = { none: 0, read: 1, write: 2 };

@@ -2,7 +2,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import {
+  clientAuthorities,
+  issueClientPortCertificate,
+} from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { directoryWith } from '../config/directories.ts';
 
 test("an HTTPS check trusts the CAs of the system's store, and no others", async () => {

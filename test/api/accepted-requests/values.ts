@@ -1,5 +1,5 @@
 import { mainInterfaceKey } from '../../../src/shared/model/endpoints.ts';
-import { type RandomInteger, seededRandom } from '../../raft/harness/random.ts';
+import { type RandomInteger, seededRandom } from '../../consensus/raft/harness/random.ts';
 
 export const nodes = ['db-1', 'DB-1', 'db-2', 'web.example.com'];
 export const environments = ['development', 'staging', 'production'];

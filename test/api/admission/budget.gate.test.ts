@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Budget, budgetSizes, type CallLane, type Ticket } from '../../../src/api/admission/budget.ts';
-import { seededRandom } from '../../raft/harness/random.ts';
+import { seededRandom } from '../../consensus/raft/harness/random.ts';
 
 const lanes = ['heartbeat', 'monitoring', 'request', 'watch'] as const;
 const ownBytes = { heartbeat: 6 * 1024, monitoring: 8 * 1024, request: 8 * 1024, watch: 14 * 1024 };

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { MemoryFiles } from '../../../src/storage/memory-files.ts';
+import { MemoryFiles } from '../../../src/consensus/storage/memory-files.ts';
 import { call } from '../../harness/rest.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';

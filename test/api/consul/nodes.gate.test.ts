@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { MemoryFiles } from '../../../src/consensus/storage/memory-files.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../src/shared/model/nodes/hosted.ts';
 import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../src/shared/model/nodes/node-times.ts';
 import { agentService, nodeNameOf, nodeOfRecord } from '../../../src/shared/model/nodes/nodes.ts';
 import type { Registration } from '../../../src/shared/model/records.ts';
 import { levelOfRegistration } from '../../../src/shared/model/stored/fields.ts';
-import { MemoryFiles } from '../../../src/storage/memory-files.ts';
 import { adminToken, startSecured } from '../../server/security/secured.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { serveDns, startMember } from '../dns/dns-member.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type Name, parseName } from '../../../src/shared/listeners/dns-names.ts';
 import { encodeNameless, encodeResponse, readQuery } from '../../../src/shared/listeners/dns-packets.ts';
-import { type RandomInteger, seededRandom } from '../../raft/harness/random.ts';
+import { type RandomInteger, seededRandom } from '../../consensus/raft/harness/random.ts';
 import { decode, edns, queryOf } from './dns-member.ts';
 
 const seeds = [1, 2, 3];

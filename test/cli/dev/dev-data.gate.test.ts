@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { prepareData } from '../../../src/cli/dev/dev-data.ts';
 import { type PlannedMember, planCluster } from '../../../src/cli/dev/dev-plan.ts';
-import { DiskFiles } from '../../../src/storage/files.ts';
+import { DiskFiles } from '../../../src/consensus/storage/files.ts';
 
 let directory = '';
 

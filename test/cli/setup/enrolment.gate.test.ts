@@ -2,8 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { enrol, newHostToken } from '../../../src/cli/setup/enrolment.ts';
+import {
+  clientAuthorities,
+  issueClientPortCertificate,
+} from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { leftOnPurpose } from '../../../src/shared/model/nodes/departure.ts';
-import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { TestHost } from '../../agent/services/test-host.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ask, type Secured, startSecured, temporaryDirectory } from '../../server/security/secured.ts';

@@ -4,8 +4,8 @@ import { createServer as createSecureServer } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { fetchByName } from '../../../src/client/index.ts';
+import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../../src/shared/model/served-as.ts';
-import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { addressOf, billing, type Handler, listening, post, replaceFirst, reportingClient, textOf } from './billing.ts';
 

@@ -4,7 +4,7 @@ import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts'
 import { ManifestClient as RestClient } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
 import type { TestRegistry } from '../../../src/testing/index.ts';
-import { PausableProxy } from '../../transport/tcp.ts';
+import { PausableProxy } from '../../consensus/transport/tcp.ts';
 import type { Protocol } from '../members.ts';
 
 export interface Program {

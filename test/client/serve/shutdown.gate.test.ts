@@ -9,8 +9,8 @@ import tls from 'node:tls';
 import Fastify from 'fastify';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient, type ServeOptions, type ServiceDefinition } from '../../../src/client/index.ts';
+import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 
 /** No test lasts this long, so a stop that waits for the grace fails its test. */
 const endlessMs = 3_600_000;

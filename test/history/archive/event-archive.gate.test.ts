@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { DiskFiles } from '../../../src/consensus/storage/files.ts';
 import { type ArchiveLimits, minFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
-import { DiskFiles } from '../../../src/storage/files.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { listed } from '../../registry/instances.ts';
 

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import type { PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { type ArchiveLimits, minFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { sized } from '../../../src/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/history-copier.ts';
 import { encodeEvents } from '../../../src/history/event-page.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
-import type { PeerMessage } from '../../../src/transport/transport.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import { listed } from '../../registry/instances.ts';
 

@@ -10,10 +10,10 @@ import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import type { HistoryQuery } from '../../../src/shared/model/history.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../registry/instances.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 
 const names = ['web', 'web', 'web', 'billing', 'billing', 'rare'] as const;
 const msOf = (revision: number) => 1_000 * revision;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file.ts';
 import { encodeBackup } from '../../../src/member/backup/backup.ts';
 import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-room.ts';
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
@@ -11,9 +12,8 @@ import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
-import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
+import { membership } from '../../consensus/storage/samples.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
-import { membership } from '../../storage/samples.ts';
 import { HandClock } from '../hand-clock.ts';
 
 const hourMs = 3_600_000;

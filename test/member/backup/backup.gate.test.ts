@@ -7,6 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RestoredMember } from '../../../src/cli/serve/restored-member.ts';
+import { DurableStorage } from '../../../src/consensus/storage/durable-storage.ts';
+import { DiskFiles } from '../../../src/consensus/storage/files.ts';
 import {
   BackupError,
   backUpDirectory,
@@ -17,12 +19,10 @@ import {
 import type { Member } from '../../../src/member/member.ts';
 import { problemTextOf } from '../../../src/shared/model/advice/findings.ts';
 import type { WatchEvent } from '../../../src/shared/model/records.ts';
-import { DurableStorage } from '../../../src/storage/durable-storage.ts';
-import { DiskFiles } from '../../../src/storage/files.ts';
 import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { run } from '../../cli/command-line.ts';
+import { identity, membership } from '../../consensus/storage/samples.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { identity, membership } from '../../storage/samples.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 

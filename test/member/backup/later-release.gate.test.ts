@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
+import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file.ts';
 import { readBackup, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
-import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
 test.each([

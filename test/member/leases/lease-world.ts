@@ -1,6 +1,6 @@
+import type { RaftStatus } from '../../../src/consensus/raft/types.ts';
 import { LeaseKeeper } from '../../../src/member/leases/lease-keeper.ts';
 import { ServedTime } from '../../../src/member/leases/served-time.ts';
-import type { RaftStatus } from '../../../src/raft/types.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';

@@ -1,7 +1,7 @@
+import type { ForwardCommands } from '../../../src/consensus/transport/transport.ts';
 import { PendingCalls } from '../../../src/member/log/pending-calls.ts';
 import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
-import type { ForwardCommands } from '../../../src/transport/transport.ts';
 
 /** The first context of a read, and the first request id of a command with heartbeats. */
 export const firstContext = 3 * 2 ** 32;

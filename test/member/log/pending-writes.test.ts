@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { ForwardedError, ForwardRejected } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed } from '../../../src/member/log/proposals.ts';
 import { type ClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
-import type { ForwardedError, ForwardRejected } from '../../../src/transport/transport.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf } from '../../registry/locks/lock-commands.ts';
 import { CallsWorld, settled, watched } from './calls-world.ts';

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { Entry, ProposalRefusal, Role } from '../../../src/consensus/raft/types.ts';
+import type { ForwardedCommand } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import type { Entry, ProposalRefusal, Role } from '../../../src/raft/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
-import type { ForwardedCommand } from '../../../src/transport/transport.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { testContext, testReports } from '../test-context.ts';
 

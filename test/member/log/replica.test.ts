@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import { Raft } from '../../../src/consensus/raft/raft.ts';
+import type { HeartbeatRequest } from '../../../src/consensus/raft/types.ts';
+import type { PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { Replica } from '../../../src/member/log/replica.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import { Raft } from '../../../src/raft/raft.ts';
-import type { HeartbeatRequest } from '../../../src/raft/types.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
-import type { PeerMessage } from '../../../src/transport/transport.ts';
-import { entriesOf, testConfig } from '../../raft/harness/fixtures.ts';
+import { entriesOf, testConfig } from '../../consensus/raft/harness/fixtures.ts';
 import { testContext } from '../test-context.ts';
 
 /** A member that starts with 100 committed entries. Each is applied in three slices of 1 ms. */

@@ -1,14 +1,14 @@
 import { expect, test, vi } from 'vitest';
-import { checksum } from '../../../src/codec/checksum.ts';
+import { checksum } from '../../../src/consensus/log-encoding/checksum.ts';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import { Raft } from '../../../src/consensus/raft/raft.ts';
+import { memoryStorage } from '../../../src/consensus/storage/memory-files.ts';
+import type { PeerMessage, SnapshotChunk } from '../../../src/consensus/transport/transport.ts';
 import { SnapshotKeeper } from '../../../src/member/log/snapshot-keeper.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import { Raft } from '../../../src/raft/raft.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
-import { memoryStorage } from '../../../src/storage/memory-files.ts';
-import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
+import { from, testConfig } from '../../consensus/raft/harness/fixtures.ts';
 import { captureOf, MachineDriver } from '../../harness/machine-driver.ts';
-import { from, testConfig } from '../../raft/harness/fixtures.ts';
 import { testContext } from '../test-context.ts';
 
 const never = (): Promise<never> => new Promise(() => {});

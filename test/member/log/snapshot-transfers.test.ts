@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { checksum } from '../../../src/codec/checksum.ts';
+import { checksum } from '../../../src/consensus/log-encoding/checksum.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { captureOf } from '../../harness/machine-driver.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { memoryStorage } from '../../../src/storage/memory-files.ts';
+import { memoryStorage } from '../../../src/consensus/storage/memory-files.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 
 let cluster: MemoryCluster;

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
+import { MemoryNetwork } from '../../../src/consensus/transport/memory-transport.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
 import {
   diagnoseMember,
   diagnoseWaitingMember,
   type HeardIntroduction,
 } from '../../../src/member/membership/founding-diagnosis.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
 import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 

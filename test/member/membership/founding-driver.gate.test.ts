@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
 import { expect, test, vi } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import type { OpenedStorage, Storage } from '../../../src/consensus/storage/storage.ts';
+import type { ConnectionProblem, Transport } from '../../../src/consensus/transport/transport.ts';
 import { FoundingDriver } from '../../../src/member/membership/founding-driver.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
-import type { ConnectionProblem, Transport } from '../../../src/transport/transport.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 import type { ContextOverrides } from '../test-context.ts';

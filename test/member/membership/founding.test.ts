@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import type { Founder } from '../../../src/consensus/raft/types.ts';
+import type { Introduction } from '../../../src/consensus/transport/transport.ts';
 import { Founding } from '../../../src/member/membership/founding.ts';
 import type { UnconnectedPeer } from '../../../src/member/membership/founding-diagnosis.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import type { Founder } from '../../../src/raft/types.ts';
 import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
-import type { Introduction } from '../../../src/transport/transport.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 
 const ids = ['a', 'b', 'c'];

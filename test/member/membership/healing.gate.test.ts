@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { changed, completed, memberIds } from '../../../src/consensus/raft/membership.ts';
+import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../../src/consensus/raft/types.ts';
+import { decodeMember, encodeMember, format, memberPath } from '../../../src/consensus/storage/member-file.ts';
+import { decodeBatch, encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
+import type { Introduction, PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { MembershipKeeper, memberRoleOf } from '../../../src/member/membership/membership-keeper.ts';
-import { changed, completed, memberIds } from '../../../src/raft/membership.ts';
-import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../../src/raft/types.ts';
 import { memberRolesLevel } from '../../../src/registry/levels.ts';
-import { decodeMember, encodeMember, format, memberPath } from '../../../src/storage/member-file.ts';
-import { decodeBatch, encodeBatch } from '../../../src/transport/peer-codec.ts';
-import type { Introduction, PeerMessage } from '../../../src/transport/transport.ts';
+import { membership } from '../../consensus/raft/harness/fixtures.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { membership } from '../../raft/harness/fixtures.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 import { testContext, testReports } from '../test-context.ts';
 

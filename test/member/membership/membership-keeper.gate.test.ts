@@ -1,4 +1,6 @@
 import { expect, test, vi } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import type { Founder, PeerProgress, RaftStatus } from '../../../src/consensus/raft/types.ts';
 import type { Reports } from '../../../src/member/context/member-context.ts';
 import {
   canLoseNewVoter,
@@ -6,8 +8,6 @@ import {
   memberRoleOf,
   uselessReplacement,
 } from '../../../src/member/membership/membership-keeper.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import type { Founder, PeerProgress, RaftStatus } from '../../../src/raft/types.ts';
 import { memberRolesLevel } from '../../../src/registry/levels.ts';
 import { testContext, testReports } from '../test-context.ts';
 

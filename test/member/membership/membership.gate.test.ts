@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Membership } from '../../../src/raft/types.ts';
+import type { Membership } from '../../../src/consensus/raft/types.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 import { SteppingClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { initialMembership } from '../../../src/consensus/raft/membership.ts';
+import type { RaftStatus } from '../../../src/consensus/raft/types.ts';
+import type { OperatorRequest } from '../../../src/consensus/transport/transport.ts';
 import { OperatorRequests, refuseLossOfQuorum } from '../../../src/member/membership/operator-requests.ts';
-import { initialMembership } from '../../../src/raft/membership.ts';
-import type { RaftStatus } from '../../../src/raft/types.ts';
 import type { Clock } from '../../../src/shared/base/clock.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import type { ClusterStatus, MemberStatus } from '../../../src/shared/model/service.ts';
-import type { OperatorRequest } from '../../../src/transport/transport.ts';
 import { testContext } from '../test-context.ts';
 
 interface World {

@@ -1,4 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { RaftStatus } from '../../../src/consensus/raft/types.ts';
+import { diskReserveBytes } from '../../../src/consensus/storage/disk-reserve.ts';
+import type { MemberReport } from '../../../src/consensus/transport/transport.ts';
 import { CallReportStore } from '../../../src/history/call-report-store.ts';
 import { RefusalRecord } from '../../../src/history/refusal-record.ts';
 import type { MemberFacilities } from '../../../src/member/context/facilities.ts';
@@ -6,7 +9,6 @@ import type { MemberContext } from '../../../src/member/context/member-context.t
 import { sharedOptions } from '../../../src/member/context/shared-options.ts';
 import { LocalCluster, type ObservedParts } from '../../../src/member/status/local-cluster.ts';
 import { RecentClients, xdsQuietMs } from '../../../src/member/status/recent-clients.ts';
-import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { Clock } from '../../../src/shared/base/clock.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
@@ -15,8 +17,6 @@ import { finding } from '../../../src/shared/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/shared/model/figures.ts';
 import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../../src/shared/model/sources/sources.ts';
-import { diskReserveBytes } from '../../../src/storage/disk-reserve.ts';
-import type { MemberReport } from '../../../src/transport/transport.ts';
 import { entry, hashOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 import { testContext } from '../test-context.ts';

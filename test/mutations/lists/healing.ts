@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'healing' } as const;
-const core = { test: 'test/raft/generations.test.ts' };
+const core = { test: 'test/consensus/raft/generations.test.ts' };
 const member = { test: 'test/member/membership/healing.gate.test.ts' };
 
 /** Standbys, replicas, and members that rejoin. */
@@ -9,7 +9,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: 9,
     title: 'A member that rejoined campaigns with the vote of its lost directory',
-    file: 'src/raft/roles/roles.ts',
+    file: 'src/consensus/raft/roles/roles.ts',
     search: 'if (generationOf(this.#membership, this.#id) !== this.#generation) return false;',
     replacement: '',
     caughtBy: [core],
@@ -33,7 +33,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: 9,
     title: 'The leader keeps the progress of a lost directory for its successor',
-    file: 'src/raft/roles/leader.ts',
+    file: 'src/consensus/raft/roles/leader.ts',
     search: 'generationOf(this.#followed, id)',
     replacement: 'generationOf(membership, id)',
     caughtBy: [core, simulator],
@@ -65,7 +65,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that rejoins deletes its damaged files',
-    file: 'src/storage/durable-storage.ts',
+    file: 'src/consensus/storage/durable-storage.ts',
     search: 'for (const path of paths) await this.#files.rename(',
     replacement: 'for (const path of paths) await this.#files.remove(',
     caughtBy: [simulator],
@@ -73,7 +73,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member sets data aside that another release wrote',
-    file: 'src/storage/failures.ts',
+    file: 'src/consensus/storage/failures.ts',
     search: ' && !(error.cause instanceof UnknownFormatError)',
     replacement: '',
     caughtBy: [member],

@@ -260,10 +260,10 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A follower that does not answer is sent any amount of entries',
-    file: 'src/raft/roles/progress.ts',
+    file: 'src/consensus/raft/roles/progress.ts',
     search: ' || this.#sizeBytes >= this.#limits.maxInflightBytes',
     replacement: '',
-    caughtBy: [{ test: 'test/raft/roles/progress.test.ts', named: 'the limit in bytes' }],
+    caughtBy: [{ test: 'test/consensus/raft/roles/progress.test.ts', named: 'the limit in bytes' }],
   },
   {
     problem: null,

@@ -7,7 +7,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Voters change in one step, without a joint membership',
-    file: 'src/raft/membership.ts',
+    file: 'src/consensus/raft/membership.ts',
     search: 'const votersOutgoing = isSame ? [] : current;',
     replacement: 'const votersOutgoing: readonly NodeId[] = [];',
     caughtBy,
@@ -15,7 +15,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The new voters of a joint membership commit without the old ones',
-    file: 'src/raft/quorum.ts',
+    file: 'src/consensus/raft/quorum.ts',
     search: 'if (membership.votersOutgoing.length === 0) return incoming;\n  return Math.min(',
     replacement: 'if (membership.votersOutgoing.length >= 0) return incoming;\n  return Math.min(',
     caughtBy,
@@ -23,7 +23,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The old voters of a joint membership commit without the new ones',
-    file: 'src/raft/quorum.ts',
+    file: 'src/consensus/raft/quorum.ts',
     search: 'Math.min(incoming, majorityValue(membership.votersOutgoing, reachedBy))',
     replacement: 'majorityValue(membership.votersOutgoing, reachedBy)',
     caughtBy,
@@ -31,7 +31,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Learners count for the majority of a commit',
-    file: 'src/raft/quorum.ts',
+    file: 'src/consensus/raft/quorum.ts',
     search: 'majorityValue(membership.voters, reachedBy)',
     replacement: 'majorityValue([...membership.voters, ...membership.learners], reachedBy)',
     caughtBy,
@@ -39,7 +39,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A voter that becomes a learner is lost at the end of the joint membership',
-    file: 'src/raft/membership.ts',
+    file: 'src/consensus/raft/membership.ts',
     search: '[...learners, ...learnersNext].sort()',
     replacement: '[...learners].sort()',
     caughtBy,

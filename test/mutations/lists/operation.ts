@@ -5,18 +5,22 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A learner with the longest log blocks all elections',
-    file: 'src/raft/roles/roles.ts',
+    file: 'src/consensus/raft/roles/roles.ts',
     search: 'else this.#waitWithoutCampaign();',
     replacement: 'else this.#becomeFollower(this.#term);',
-    caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'a learner with the longest log' }],
+    caughtBy: [
+      { test: 'test/consensus/raft/paper/membership-change.test.ts', named: 'a learner with the longest log' },
+    ],
   },
   {
     problem: null,
     title: 'A pre-vote from a later term commits an entry that may still be replaced',
-    file: 'src/raft/roles/roles.ts',
+    file: 'src/consensus/raft/roles/roles.ts',
     search: ', ...known, ...hidden }',
     replacement: ', ...known }',
-    caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'a pre-vote of a later term commits nothing' }],
+    caughtBy: [
+      { test: 'test/consensus/raft/problems/votes.test.ts', named: 'a pre-vote of a later term commits nothing' },
+    ],
   },
   {
     problem: null,

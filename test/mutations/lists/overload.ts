@@ -74,7 +74,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader commits by unsynced entries',
-    file: 'src/raft/roles/leader.ts',
+    file: 'src/consensus/raft/roles/leader.ts',
     search: 'if (response.unsynced) {',
     replacement: 'if (false) {',
     caughtBy: [slowFollower],
@@ -82,7 +82,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A crash that loses an unsynced term counts as a loss of data',
-    file: 'src/raft/data-loss.ts',
+    file: 'src/consensus/raft/data-loss.ts',
     search: "'unsynced' in message && message.unsynced",
     replacement: 'false',
     caughtBy: [slowFollower],

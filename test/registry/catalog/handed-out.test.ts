@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import type { Instance } from '../../../src/shared/model/machine.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { captureOf, instancesIn } from '../../harness/machine-driver.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 import { instancesOf, listed } from '../instances.ts';
 import { RandomLog } from '../random-commands.ts';
 

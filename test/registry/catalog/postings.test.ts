@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Postings } from '../../../src/registry/catalog/postings.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 
 const limit = 4;
 

@@ -5,9 +5,9 @@ import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { matchesAs } from '../../../src/shared/model/queries/filters.ts';
 import type { Environment, Registration } from '../../../src/shared/model/records.ts';
 import type { InstanceFilter } from '../../../src/shared/model/service.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 
 const limit = 4;
 

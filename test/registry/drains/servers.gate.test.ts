@@ -4,9 +4,9 @@ import { serversLevel } from '../../../src/registry/levels.ts';
 import { shortfallOf } from '../../../src/shared/model/drains/guard.ts';
 import type { Instance } from '../../../src/shared/model/machine.ts';
 import type { Metadata } from '../../../src/shared/model/records.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 const balancer = 99;

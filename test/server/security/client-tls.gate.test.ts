@@ -10,8 +10,11 @@ import { ManifestClient } from '../../../src/client/index.ts';
 import { warningsOf } from '../../../src/config/describe-options.ts';
 import { inheritedOptionsOf } from '../../../src/config/inheritance.ts';
 import { readOptions } from '../../../src/config/options.ts';
-import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
-import { issuePeerCertificates } from '../../../src/transport/tls/peer-certificates.ts';
+import {
+  clientAuthorities,
+  issueClientPortCertificate,
+} from '../../../src/consensus/transport/tls/client-certificates.ts';
+import { issuePeerCertificates } from '../../../src/consensus/transport/tls/peer-certificates.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ca, instanceOf, startSecured, temporaryDirectory } from './secured.ts';
 

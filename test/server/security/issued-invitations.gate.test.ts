@@ -1,12 +1,12 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Identity } from '../../../src/api/access/identity.ts';
+import { PeerListener } from '../../../src/consensus/transport/grpc/peer-listener.ts';
+import { Invitations, redeem } from '../../../src/consensus/transport/tls/invitations.ts';
+import { peerTls } from '../../../src/consensus/transport/tls/peer-tls.ts';
 import { IssuedInvitations } from '../../../src/server/security/issued-invitations.ts';
 import type { AuditNote } from '../../../src/shared/model/access/audit.ts';
 import type { StoredToken } from '../../../src/shared/model/tokens.ts';
-import { PeerListener } from '../../../src/transport/grpc/peer-listener.ts';
-import { Invitations, redeem } from '../../../src/transport/tls/invitations.ts';
-import { peerTls } from '../../../src/transport/tls/peer-tls.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 
 const admin: Identity = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null };

@@ -9,8 +9,8 @@ import { createSecureContext } from 'node:tls';
 import { pino } from 'pino';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { readOptions } from '../../../src/config/options.ts';
+import { clientAuthorities } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { serveMember } from '../../../src/server/serve-member.ts';
-import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 

@@ -1,6 +1,6 @@
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
-import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { newKey } from '../security/jwt/issuer.ts';
 import { listen } from './provider.ts';

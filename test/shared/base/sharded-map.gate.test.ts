@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ShardedMap } from '../../../src/shared/base/sharded-map.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 
 test('a sharded map has the same entries as a map', () => {
   const random = new SeededRandom(1);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { lowerBound, SortedKeys } from '../../../src/shared/base/sorted-keys.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 
 test('keys come in order, whatever was added and taken out between looks', () => {
   const random = new SeededRandom(3);

@@ -7,9 +7,9 @@ import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { HealthImplementation } from 'grpc-health-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import type { Check } from '../../../src/shared/model/checks/checks.ts';
 import { Prober } from '../../../src/shared/probes/prober.ts';
-import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { freePorts } from '../../harness/cluster.ts';
 
 const local = { address: '127.0.0.1', isLocal: true };

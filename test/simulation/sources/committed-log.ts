@@ -1,4 +1,4 @@
-import type { Entry } from '../../../src/raft/types.ts';
+import type { Entry } from '../../../src/consensus/raft/types.ts';
 import type { Host } from '../hosts.ts';
 
 /** Finds out which entries are committed from what the members store, so that checks see every change exactly once. */

@@ -8,10 +8,13 @@ import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Facilities } from '../../../src/client/calls/facilities.ts';
+import {
+  clientAuthorities,
+  issueClientPortCertificate,
+} from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { findCluster } from '../../../src/sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../src/sync/kubernetes/kubernetes-api.ts';
 import { withHint } from '../../../src/sync/origin-error.ts';
-import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 
 const apiVersion = 'client.authentication.k8s.io/v1';
 const secret = 'a'.repeat(64);

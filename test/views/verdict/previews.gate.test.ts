@@ -3,8 +3,8 @@ import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { serves, verdictFor, withoutPreviews } from '../../../src/shared/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
+import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { isLongRun } from '../../long-run.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 import { readsOf } from './reporters.ts';
 import { environments, type Step, services, steps, World } from './world.ts';
 

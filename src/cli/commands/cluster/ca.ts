@@ -1,4 +1,4 @@
-import { clientAuthorities } from '../../../transport/tls/client-certificates.ts';
+import { clientAuthorities } from '../../../consensus/transport/tls/client-certificates.ts';
 import { addSecretOptions, type MemberFlags } from '../../options/config-option.ts';
 import { optionsOfMembers } from '../../options/member-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -20,7 +20,7 @@ export function addCaCommand(program: CommandWithHelp, io: CommandIo): void {
     .action(async (flags: MemberFlags) => {
       const secrets = optionsOfMembers(flags).find(({ clusterSecrets }) => clusterSecrets)?.clusterSecrets;
       if (!secrets) throw usageError('no cluster secret was found', 'add --cluster-secret-file');
-      const { signDeterministically } = await import('../../../transport/tls/deterministic-signature.ts');
+      const { signDeterministically } = await import('../../../consensus/transport/tls/deterministic-signature.ts');
       io.write(clientAuthorities(secrets, signDeterministically));
     });
 }

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 import { devDirectory } from '../../../config/secret-files.ts';
+import { privateUmask } from '../../../consensus/storage/make-directory.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
-import { privateUmask } from '../../../storage/make-directory.ts';
 import { withAccess } from '../../dev/dev-access.ts';
 import { DevCluster } from '../../dev/dev-cluster.ts';
 import { prepareData } from '../../dev/dev-data.ts';

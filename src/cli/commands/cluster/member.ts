@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Invitation } from '../../../api/api-options.ts';
+import { initialMembership } from '../../../consensus/raft/membership.ts';
+import { parseAddress } from '../../../consensus/transport/address.ts';
 import { problemWith } from '../../../member/membership/membership-keeper.ts';
 import { refuseLossOfQuorum } from '../../../member/membership/operator-requests.ts';
-import { initialMembership } from '../../../raft/membership.ts';
 import { isLoopback } from '../../../shared/base/loopback.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { names } from '../../../shared/model/advice/advice-text.ts';
@@ -12,7 +13,6 @@ import { findingsOf, has } from '../../../shared/model/advice/findings.ts';
 import { finding } from '../../../shared/model/advice/sentences.ts';
 import { type MemberRole, memberRoles } from '../../../shared/model/member-role.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
-import { parseAddress } from '../../../transport/address.ts';
 import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
 import {
   chooseBestView,

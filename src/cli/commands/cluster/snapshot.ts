@@ -5,6 +5,10 @@ import { Argument } from 'commander';
 import { optionTable } from '../../../config/option-table.ts';
 import { ownerGuard } from '../../../config/owner-rights.ts';
 import { creatingFile, writingAsOwner } from '../../../config/owner-writes.ts';
+import { reasonsOf } from '../../../consensus/storage/failures.ts';
+import { DiskFiles } from '../../../consensus/storage/files.ts';
+import { makeDirectory, privateUmask } from '../../../consensus/storage/make-directory.ts';
+import { StorageFailedError, StorageLockedError } from '../../../consensus/storage/storage.ts';
 import {
   type Backup,
   type BackupFile,
@@ -23,10 +27,6 @@ import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-f
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
-import { reasonsOf } from '../../../storage/failures.ts';
-import { DiskFiles } from '../../../storage/files.ts';
-import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';
-import { StorageFailedError, StorageLockedError } from '../../../storage/storage.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Address } from '../../../transport/address.ts';
+import type { Address } from '../../../consensus/transport/address.ts';
 
 const pauseMs = 100;
 const connectTimeoutMs = 1_000;

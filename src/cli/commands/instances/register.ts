@@ -3,13 +3,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../../consensus/transport/address.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import { endpointsOf } from '../../../shared/model/endpoints.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import type { RegistrationBody } from '../../../shared/model/records.ts';
-import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,

@@ -1,8 +1,8 @@
 import { randomInt } from 'node:crypto';
 import { isIP } from 'node:net';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../../consensus/transport/address.ts';
 import { addressesOf } from '../../../shared/base/own-address.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
-import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 
 /** The `server_uri` of a bootstrap file, and what the user should know about it. */

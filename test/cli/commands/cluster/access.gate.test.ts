@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { redeem } from '../../../../src/transport/tls/invitations.ts';
+import { redeem } from '../../../../src/consensus/transport/tls/invitations.ts';
 import { adminToken, ca, type Secured, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
 import { run } from '../../command-line.ts';
 import { type PreparedAnswer, ScriptedMember, type SeenRequest, statusOf } from '../../scripted-member.ts';

@@ -8,9 +8,9 @@ import { explainStartFailure } from '../../../../src/cli/serve/start-failure.ts'
 import { CommandError } from '../../../../src/cli/terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../../../src/cli/terminal/stop-signals.ts';
 import { createLogger } from '../../../../src/config/logger.ts';
+import { DirectoryError } from '../../../../src/consensus/storage/make-directory.ts';
+import { StorageLockedError } from '../../../../src/consensus/storage/storage.ts';
 import { serveGateway } from '../../../../src/server/serve-gateway.ts';
-import { DirectoryError } from '../../../../src/storage/make-directory.ts';
-import { StorageLockedError } from '../../../../src/storage/storage.ts';
 import { validRegistration } from '../../../api/bad-input-cases.ts';
 import { type HttpRequest, send } from '../../../api/http.ts';
 import { freePorts } from '../../../harness/cluster.ts';

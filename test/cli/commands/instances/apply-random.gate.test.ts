@@ -8,9 +8,9 @@ import { stringify } from 'yaml';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { Environment, InstanceRecord } from '../../../../src/shared/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
+import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { call } from '../../../harness/rest.ts';
 import { isLongRun } from '../../../long-run.ts';
-import { SeededRandom } from '../../../transport/random-messages.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { run } from '../../command-line.ts';
 

@@ -5,7 +5,7 @@ import { endpointOf, endpointText } from '../../../../src/shared/model/endpoints
 import { RegistryError } from '../../../../src/shared/model/errors.ts';
 import { defaultTtlPolicy } from '../../../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../../../src/shared/model/validation/validation.ts';
-import { SeededRandom } from '../../../transport/random-messages.ts';
+import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 
 const interfaces = { REST: 'https://web:9000/api', gRPC: 'grpc://[fd00::1]:9001', MCP: 'http://web:9000/mcp' };
 

@@ -2,7 +2,7 @@
 
 import type { SourceInstance } from '../../../../src/shared/model/sources/sources.ts';
 import { maxRecordBytes } from '../../../../src/shared/model/validation/validation.ts';
-import type { SeededRandom } from '../../../transport/random-messages.ts';
+import type { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 
 type Choices = readonly [unknown, ...unknown[]];
 

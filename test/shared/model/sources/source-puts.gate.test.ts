@@ -8,8 +8,8 @@ import {
   registrationToJson,
 } from '../../../../src/shared/model/stored/logged-registration.ts';
 import { parseSourceChange, withoutRefused } from '../../../../src/shared/model/validation/source-requests.ts';
+import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { changing } from '../../../registry/sources/source-commands.ts';
-import { SeededRandom } from '../../../transport/random-messages.ts';
 import { randomPut } from './random-puts.ts';
 
 const sampleSize = 1_500;

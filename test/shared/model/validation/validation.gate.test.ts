@@ -13,7 +13,7 @@ import {
   parseRegistrationBody,
   parseUpdate,
 } from '../../../../src/shared/model/validation/validation.ts';
-import { SeededRandom } from '../../../transport/random-messages.ts';
+import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 
 const valid = { name: 'billing', id: 'billing-1', version: '1.0.0', interfaces: { CLI: 'billing' } };
 
