@@ -19,11 +19,11 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   ],
   'After a restart of the whole cluster, every instance is `unknown`': [
     'test/process/cold-start.gate.test.ts',
-    'test/registry/checks.test.ts',
-    'test/registry/sources/sources.gate.test.ts',
+    'test/state/registry/checks.test.ts',
+    'test/state/registry/sources/sources.gate.test.ts',
   ],
   'A running instance keeps its traffic through an outage of the registry, and through its end': [
-    'test/registry/presumptions.test.ts',
+    'test/state/registry/presumptions.test.ts',
     'test/api/traffic.gate.test.ts',
     'test/simulation/simulation.gate.test.ts',
   ],
@@ -40,10 +40,10 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   ],
   'The registry grants a lock to one claim at a time, in the order of arrival': [
     'test/process/lock-faults.gate.test.ts',
-    'test/registry/locks/claims.test.ts',
-    'test/registry/locks/elections.test.ts',
+    'test/state/registry/locks/claims.test.ts',
+    'test/state/registry/locks/elections.test.ts',
   ],
-  'Only the current holder changes a source': ['test/registry/sources/sources.gate.test.ts'],
+  'Only the current holder changes a source': ['test/state/registry/sources/sources.gate.test.ts'],
   'Copies from other regions change no default read or watch': ['test/process/regions/three-regions.gate.test.ts'],
   'All members have the same state': ['test/process/faults.gate.test.ts'],
   'A backup has the state at one revision': ['test/process/backup.gate.test.ts'],

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { wholeEventOf } from '../src/registry/catalog/packed-events.ts';
 import type { RegistryEvent } from '../src/shared/model/machine.ts';
+import { wholeEventOf } from '../src/state/registry/catalog/packed-events.ts';
 
 // A packed event has its values in private fields, so `toEqual` would find any two of them equal.
 expect.addEqualityTesters([

@@ -9,9 +9,9 @@ const files = {
   // Most tests use staging as their second environment.
   staging: [
     'test/api/selector/leader-of-production.gate.test.ts',
-    'test/registry/locks/elections.test.ts',
+    'test/state/registry/locks/elections.test.ts',
     'test/shared/model/drains/guard.gate.test.ts',
-    'test/registry/drains/instance-drains.gate.test.ts',
+    'test/state/registry/drains/instance-drains.gate.test.ts',
     'test/views/environments.gate.test.ts',
     'test/views/verdict/states.gate.test.ts',
     'test/views/verdict/facts.gate.test.ts',

@@ -1,7 +1,7 @@
 /** The files of a worker share their modules. This runs before each file, and undoes what earlier files have left. */
 
 import { vi } from 'vitest';
-import { objectCache } from '../src/registry/catalog/object-cache.ts';
+import { objectCache } from '../src/state/registry/catalog/object-cache.ts';
 
 vi.useRealTimers();
 vi.unstubAllGlobals();

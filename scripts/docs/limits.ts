@@ -1,7 +1,5 @@
 import { completeLimits } from '../../src/api/api-options.ts';
 import { maxNames } from '../../src/api/xds/stream.ts';
-import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
-import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/registry/memories.ts';
 import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
 import { maxMissing } from '../../src/shared/model/dependencies.ts';
 import { maxEnvironmentCharacters } from '../../src/shared/model/environment-names.ts';
@@ -31,6 +29,8 @@ import {
 } from '../../src/shared/model/validation/registration-schemas.ts';
 import { maxSourceNameCharacters } from '../../src/shared/model/validation/source-requests.ts';
 import { maxIndexedValues, maxRecordBytes } from '../../src/shared/model/validation/validation.ts';
+import { clusterJournalLimits } from '../../src/state/registry/journal/cluster-journal.ts';
+import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/state/registry/memories.ts';
 import { markdownTable } from './markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');

@@ -6,7 +6,7 @@ import {
   StagedSnapshot,
   snapshotPath,
 } from '../../src/consensus/storage/snapshot-file.ts';
-import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
+import { CaptureDecoder, encodeCapture } from '../../src/state/registry/snapshot.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { registration } from '../../test/harness/rest.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';

@@ -1,4 +1,4 @@
-import { defaultRegistryLimits } from '../registry/memories.ts';
+import { defaultRegistryLimits } from '../state/registry/memories.ts';
 import type { OptionName, OptionValues } from './option-table.ts';
 import { looksLikeFile } from './secret-files.ts';
 

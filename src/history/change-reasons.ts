@@ -1,9 +1,9 @@
-import { noResult } from '../registry/check-states.ts';
 import { writeReason } from '../shared/model/causes/recorded-reasons.ts';
 import type { CheckState } from '../shared/model/checks/checks.ts';
 import { silenceCodeOf } from '../shared/model/checks/checks.ts';
 import type { RegistryEvent } from '../shared/model/machine.ts';
 import { agentCheckId, isSilence, nodeNameOf } from '../shared/model/nodes/nodes.ts';
+import { noResult } from '../state/registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });
 const registryRestarted = writeReason({ kind: 'registry-restarted' });

@@ -1,4 +1,3 @@
-import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { memoize } from '../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
 import type { PastChange } from '../shared/model/history.ts';
@@ -7,6 +6,7 @@ import { isNodeInstance, nodeNameOf } from '../shared/model/nodes/nodes.ts';
 import type { InstanceRecord, Metadata, Registration } from '../shared/model/records.ts';
 import type { InstanceFilter } from '../shared/model/service.ts';
 import { type FieldName, fields } from '../shared/model/stored/fields.ts';
+import { formatTimestamp, toRecord } from '../state/registry/catalog/views.ts';
 import { reasonOf } from './change-reasons.ts';
 import { toChangeEvent } from './watching.ts';
 

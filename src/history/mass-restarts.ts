@@ -8,13 +8,13 @@
  * returns late or changes in any other way, the history *owes* it the omitted events, and writes them into their pages.
  */
 
-import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
-import { instanceOf } from '../registry/catalog/packed-registration.ts';
-import { type Change, eventIn, eventsOf, StatusRun } from '../registry/catalog/status-runs.ts';
 import { lowerBound } from '../shared/base/sorted-keys.ts';
 import type { CheckState } from '../shared/model/checks/checks.ts';
 import type { EventHeader, InstanceHeader } from '../shared/model/instance-header.ts';
 import type { RegistryEvent } from '../shared/model/machine.ts';
+import { eventHeaderOf } from '../state/registry/catalog/packed-events.ts';
+import { instanceOf } from '../state/registry/catalog/packed-registration.ts';
+import { type Change, eventIn, eventsOf, StatusRun } from '../state/registry/catalog/status-runs.ts';
 
 /** An instance returns late if it needs longer than this after the latest restart. */
 const routineMs = 300_000;

@@ -1,7 +1,7 @@
-import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import type { InstanceHeader } from '../shared/model/instance-header.ts';
 import type { StatusGroupEvent } from '../shared/model/queries/grouped-watch.ts';
 import type { InstanceFilter } from '../shared/model/service.ts';
+import { eventHeaderOf } from '../state/registry/catalog/packed-events.ts';
 import type { NextEvents } from './history.ts';
 import { isStatusOnly, matchesHeader } from './watching.ts';
 

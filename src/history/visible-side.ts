@@ -1,8 +1,8 @@
-import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
 import { memoize } from '../shared/base/memoize.ts';
 import { RecentWeakMap } from '../shared/base/recent-weak-map.ts';
 import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
 import { isVisible, type VisibleFilter } from '../shared/model/visibility.ts';
+import { eventHeaderOf } from '../state/registry/catalog/packed-events.ts';
 
 /**
  * Returns an event as the reader with this filter may see it. An instance that moves in from a hidden environment seems to

@@ -1,12 +1,12 @@
 /** Connects the rosters with the state machine, which knows them only as a `Projection`. */
 
-import { refinedRostersLevel, serversLevel } from '../registry/levels.ts';
-import type { RegistryLimits } from '../registry/memories.ts';
-import type { Projection, ProjectionFactory, ProjectionHost } from '../registry/projection.ts';
-import { RegistryState } from '../registry/registry-state.ts';
-import type { RegistryCapture } from '../registry/snapshot.ts';
 import type { Sliced } from '../shared/base/slices.ts';
 import type { RegistryEvent } from '../shared/model/machine.ts';
+import { refinedRostersLevel, serversLevel } from '../state/registry/levels.ts';
+import type { RegistryLimits } from '../state/registry/memories.ts';
+import type { Projection, ProjectionFactory, ProjectionHost } from '../state/registry/projection.ts';
+import { RegistryState } from '../state/registry/registry-state.ts';
+import type { RegistryCapture } from '../state/registry/snapshot.ts';
 import { recalling } from './replay.ts';
 import { type ListedOf, type ReadonlyRosters, Rosters } from './rosters.ts';
 

@@ -1,9 +1,9 @@
 /** The form of a roster in a snapshot. */
 
-import type { ProjectionLine } from '../registry/projection.ts';
 import { isEnvironment } from '../shared/model/environment-names.ts';
 import type { Environment } from '../shared/model/records.ts';
 import { fates, vacancyKinds } from '../shared/model/verdict.ts';
+import type { ProjectionLine } from '../state/registry/projection.ts';
 import type { Series } from './crash-loops.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';

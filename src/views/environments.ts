@@ -1,8 +1,8 @@
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import type { Vacancy } from '../roster/roster.ts';
 import { isPreview } from '../shared/model/environment-names.ts';
 import type { EnvironmentCounts } from '../shared/model/overview.ts';
 import type { Environment } from '../shared/model/records.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
 import { inReportOrder } from './verdict/needs.ts';
 
 /**

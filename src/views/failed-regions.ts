@@ -1,8 +1,4 @@
 import type { LocalEvents } from '../history/local-events.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { instanceOf } from '../registry/catalog/packed-registration.ts';
-import { formatTimestamp } from '../registry/catalog/views.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { type Sliced, slice, sorting } from '../shared/base/slices.ts';
 import { TopN } from '../shared/base/top-n.ts';
@@ -10,6 +6,10 @@ import { isPreview } from '../shared/model/environment-names.ts';
 import type { InstanceHeader } from '../shared/model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../shared/model/machine.ts';
 import type { FailedRegion } from '../shared/model/overview.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
+import { instanceOf } from '../state/registry/catalog/packed-registration.ts';
+import { formatTimestamp } from '../state/registry/catalog/views.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 
 const maxRegions = 10;

@@ -1,9 +1,9 @@
 import type { LocalEvents } from '../history/local-events.ts';
-import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
-import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
 import { isTakenAsUp } from '../shared/model/traffic.ts';
+import { eventHeaderOf } from '../state/registry/catalog/packed-events.ts';
+import { instanceOf } from '../state/registry/catalog/packed-registration.ts';
 
 /**
  * Finds since when instances have been failing across restarts of the registry. A restart erases the results of all

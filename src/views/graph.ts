@@ -1,7 +1,7 @@
-import type { Position } from '../registry/command-executor.ts';
 import type { Sliced } from '../shared/base/slices.ts';
 import type { DependencyGraph } from '../shared/model/dependencies.ts';
 import type { GraphMaker } from '../shared/model/dependency-graph.ts';
+import type { Position } from '../state/registry/command-executor.ts';
 import { addingVerdicts, type Records } from './verdict/index.ts';
 
 /** Builds the dependency graph of all services, after the catalog has finished its pending sorting. */

@@ -1,7 +1,7 @@
 import type { LocalEvents } from '../history/local-events.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ReadonlyRosters } from '../roster/rosters.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
 import { removalOf } from './service-past.ts';
 import { beyondPreviews } from './verdict/needs.ts';
 

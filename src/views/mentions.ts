@@ -1,6 +1,5 @@
 /** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
 import { TopN } from '../shared/base/top-n.ts';
@@ -24,6 +23,7 @@ import {
   type Verdict,
   verdictsOutsidePreviews,
 } from '../shared/model/verdict.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import type { CallFinding } from './verdict/calls.ts';

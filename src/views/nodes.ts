@@ -3,9 +3,6 @@
  * reported only here: they give their own service no problem, so a dead host is no outage of that service.
  */
 
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
-import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
 import { graceMs } from '../roster/roster.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
@@ -26,6 +23,9 @@ import {
 import { type RefusedService, refusalText, refusedServicesOf } from '../shared/model/nodes/refused-services.ts';
 import type { Overview } from '../shared/model/overview.ts';
 import { isServing } from '../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import { anyNodeNamed, nodesIn, serviceOfNodes } from '../state/registry/catalog/node-instances.ts';
+import { formatTimestamp, toRecord } from '../state/registry/catalog/views.ts';
 import { listOf, quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;

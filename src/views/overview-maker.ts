@@ -1,11 +1,4 @@
 import type { LocalEvents } from '../history/local-events.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { instanceOf } from '../registry/catalog/packed-registration.ts';
-import { formatTimestamp } from '../registry/catalog/views.ts';
-import type { Position } from '../registry/command-executor.ts';
-import { deadline } from '../registry/leases.ts';
-import { rostersLevel } from '../registry/levels.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
 import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
@@ -23,6 +16,13 @@ import {
   verdictsOf,
   withoutPreviews,
 } from '../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
+import { instanceOf } from '../state/registry/catalog/packed-registration.ts';
+import { formatTimestamp } from '../state/registry/catalog/views.ts';
+import type { Position } from '../state/registry/command-executor.ts';
+import { deadline } from '../state/registry/leases.ts';
+import { rostersLevel } from '../state/registry/levels.ts';
 import { countsOfEnvironments } from './environments.ts';
 import { Facts, toServiceFact } from './facts/index.ts';
 import { FailedRegions } from './failed-regions.ts';

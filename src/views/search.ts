@@ -1,9 +1,9 @@
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
 import type { Instance } from '../shared/model/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../shared/model/nodes/nodes.ts';
 import type { SearchHit } from '../shared/model/overview.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
 
 /**
  * Above this length, a search text counts as expensive. A substring search can take time in proportion to the product

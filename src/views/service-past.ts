@@ -1,8 +1,6 @@
 /** What the history adds to a problem of the overview: how the number of serving instances has changed. */
 
 import type { LocalEvents } from '../history/local-events.ts';
-import { eventHeaderOf } from '../registry/catalog/packed-events.ts';
-import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
@@ -12,6 +10,8 @@ import type { RegistryEvent } from '../shared/model/machine.ts';
 import type { Problem } from '../shared/model/overview.ts';
 import type { Environment } from '../shared/model/records.ts';
 import { isServing } from '../shared/model/traffic.ts';
+import { eventHeaderOf } from '../state/registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../state/registry/catalog/views.ts';
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;

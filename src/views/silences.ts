@@ -1,9 +1,5 @@
 /** Finds the instances that fell silent together, so that the reports can name their one cause. */
 
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import { nodesIn } from '../registry/catalog/node-instances.ts';
-import { formatTimestamp } from '../registry/catalog/views.ts';
-import { isSpared } from '../registry/presumptions.ts';
 import { lastFailedCheckOf, unhealthySince } from '../roster/failures.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
 import { leadingNames } from '../shared/base/top-n.ts';
@@ -13,6 +9,10 @@ import type { Instance } from '../shared/model/machine.ts';
 import { isNodeInstance, silentSince } from '../shared/model/nodes/nodes.ts';
 import type { Silence } from '../shared/model/overview.ts';
 import { isTakenAsUp } from '../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import { nodesIn } from '../state/registry/catalog/node-instances.ts';
+import { formatTimestamp } from '../state/registry/catalog/views.ts';
+import { isSpared } from '../state/registry/presumptions.ts';
 import { removalOf } from './service-past.ts';
 import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
 import type { Records } from './verdict/index.ts';

@@ -1,7 +1,5 @@
 import MiniSearch from 'minisearch';
 import semver from 'semver';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { longStep, type Sliced, slice } from '../shared/base/slices.ts';
 import type { ServiceNode } from '../shared/model/dependencies.ts';
 import type { Instance } from '../shared/model/machine.ts';
@@ -11,6 +9,8 @@ import { conditionOf, never } from '../shared/model/traffic.ts';
 import { rankForAgents } from '../shared/search/rank.ts';
 import { searchedTextOf } from '../shared/search/searched-text.ts';
 import { termsOf, weightedTermsOf } from '../shared/search/terms.ts';
+import type { ReadonlyCatalog } from '../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
 
 /** The estimated heap that the index needs for each distinct term, and for each character of the indexed terms. */
 const bytesPerTerm = 700;

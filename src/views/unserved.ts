@@ -1,4 +1,3 @@
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { type Sliced, slice } from '../shared/base/slices.ts';
 import { leaderLookupOf } from '../shared/model/advice/unserved.ts';
 import { endpointsOf } from '../shared/model/endpoints.ts';
@@ -19,6 +18,7 @@ import {
   trafficInterfaces,
 } from '../shared/model/traffic.ts';
 import { xdsEndpointOf } from '../shared/model/xds/endpoint.ts';
+import type { ListedService } from '../state/registry/catalog/listed-service.ts';
 
 /** A handover with the default times has ended 30 s after the former leader's last heartbeat. */
 const handoverMs = 35_000;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
-import type { RegistryCapture, SectionName } from '../../src/registry/snapshot.ts';
 import type { ProjectedState } from '../../src/roster/projected-state.ts';
+import type { RegistryCapture, SectionName } from '../../src/state/registry/snapshot.ts';
 import { PoolBlocks } from '../garbage.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';

@@ -1,6 +1,5 @@
 import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges } from '../../src/history/past-changes.ts';
-import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { Rosters } from '../../src/roster/rosters.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
@@ -64,10 +63,11 @@ import {
   parseUpdate,
   updated,
 } from '../../src/shared/model/validation/validation.ts';
+import { Catalog } from '../../src/state/registry/catalog/catalog.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { searching } from '../../src/views/search.ts';
 import { waitFor } from '../harness/wait-for.ts';
-import { graphOf, meetsConditions, summariesOf } from '../registry/graph-of.ts';
+import { graphOf, meetsConditions, summariesOf } from '../state/registry/graph-of.ts';
 
 const startMs = Date.parse('2026-01-01T00:00:00.000Z');
 

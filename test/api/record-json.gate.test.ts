@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { recordsJson } from '../../src/api/record-json.ts';
-import { toRecord } from '../../src/registry/catalog/views.ts';
+import { toRecord } from '../../src/state/registry/catalog/views.ts';
 import { heapUsed } from '../garbage.ts';
 import { registration } from '../harness/machine-driver.ts';
-import { listed } from '../registry/instances.ts';
+import { listed } from '../state/registry/instances.ts';
 
 test('long records that were read over REST take no further heap', () => {
   const metadata = { text: 'é€'.padEnd(9_000, 'x') };

@@ -1,12 +1,13 @@
 import { defineConfig } from 'vitest/config';
 
-const registry = 'src/{shared/{base,base/text,model/**,consul/**,search},formats,registry/**,history,views}/*.ts';
+const registry =
+  'src/{shared/{base,base/text,model/**,consul/**,search},state/{instance-encoding,registry/**},history,views}/*.ts';
 
 /** `npm run tool -- coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
     include: [
-      'test/{consensus/raft,shared/{base,model,consul},formats,registry,history,views}/**/*.test.ts',
+      'test/{consensus/raft,shared/{base,model,consul},state/{instance-encoding,registry},history,views}/**/*.test.ts',
       'test/branches/simulated-seeds.ts',
     ],
     exclude: ['test/shared/base/runtime/**', 'test/history/archive/**'],

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { Row } from '../../src/registry/catalog/rows.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
+import type { Row } from '../../src/state/registry/catalog/rows.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 
 const page = readFileSync(new URL('../../docs/internals/rows.md', import.meta.url), 'utf8');

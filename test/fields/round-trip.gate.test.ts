@@ -14,13 +14,13 @@ import { validRegistration } from '../../src/cli/options/valid-registration.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import { restoreBackup, saveBackup } from '../../src/member/backup/backup-files.ts';
-import { toRecord } from '../../src/registry/catalog/views.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import type { InstanceRecord, RegistrationBody } from '../../src/shared/model/records.ts';
 import { written } from '../../src/shared/model/stored/logged-registration.ts';
 import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
+import { toRecord } from '../../src/state/registry/catalog/views.ts';
 import { send } from '../api/http.ts';
 import { run } from '../cli/command-line.ts';
 import { MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
@@ -54,7 +54,7 @@ describe.each(samples)('a registration with %s', (_, body) => {
     }
   });
 
-  test('is in its record (src/registry/catalog/views.ts)', () => {
+  test('is in its record (src/state/registry/catalog/views.ts)', () => {
     expect(sentPartOf(recordOf(body))).toEqual(shownOf(body));
   });
 

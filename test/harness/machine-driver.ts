@@ -1,12 +1,17 @@
 import { createHash } from 'node:crypto';
-import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
-import { encodeCommand } from '../../src/registry/commands.ts';
-import type { RegistryLimits } from '../../src/registry/memories.ts';
-import { CaptureDecoder, encodeCapture, type RegistryCapture, replicatedPartOf } from '../../src/registry/snapshot.ts';
 import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/shared/model/machine.ts';
 import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/shared/model/records.ts';
+import { instanceOf } from '../../src/state/registry/catalog/packed-registration.ts';
+import { encodeCommand } from '../../src/state/registry/commands.ts';
+import type { RegistryLimits } from '../../src/state/registry/memories.ts';
+import {
+  CaptureDecoder,
+  encodeCapture,
+  type RegistryCapture,
+  replicatedPartOf,
+} from '../../src/state/registry/snapshot.ts';
 import './invariants.ts';
 
 export const ttl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
 import { describingChanges } from '../../src/history/past-changes.ts';
-import { causesLevel } from '../../src/registry/levels.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { completeChecks } from '../../src/shared/model/checks/check-schemas.ts';
 import type { CheckBody, CheckStatus } from '../../src/shared/model/checks/checks.ts';
 import type { Command, RegistryEvent, SetMaintenanceCommand } from '../../src/shared/model/machine.ts';
 import type { Registration } from '../../src/shared/model/records.ts';
 import { conditionOf } from '../../src/shared/model/traffic.ts';
+import { causesLevel } from '../../src/state/registry/levels.ts';
 import { MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
 class World {

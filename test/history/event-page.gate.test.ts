@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { watchResponseBytes } from '../../src/api/grpc/change-bytes.ts';
 import { decodeEvents, encodeEvents, encodePage } from '../../src/history/event-page.ts';
 import { toChangeEvent } from '../../src/history/watching.ts';
-import { blocksLevel } from '../../src/registry/levels.ts';
 import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { toWatchResponse } from '../../src/shared/grpc-messages/watch-messages.ts';
 import type { RegistryEvent } from '../../src/shared/model/machine.ts';
+import { blocksLevel } from '../../src/state/registry/levels.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 /** Returns a registration, a restart of the cluster, a heartbeat, a drain, a new version and a removal of two instances. */

@@ -5,7 +5,7 @@ import { History } from '../../src/history/history.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
-import { listed } from '../registry/instances.ts';
+import { listed } from '../state/registry/instances.ts';
 
 let machine: MachineDriver;
 let history: History;

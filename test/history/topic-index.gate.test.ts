@@ -15,7 +15,7 @@ import type { Metadata } from '../../src/shared/model/records.ts';
 import type { InstanceFilter } from '../../src/shared/model/service.ts';
 import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { registration } from '../harness/machine-driver.ts';
-import { listed } from '../registry/instances.ts';
+import { listed } from '../state/registry/instances.ts';
 
 function eventOf(revision: number, name: string, metadata: Metadata = {}, previous?: Instance): RegistryEvent {
   const instance = listed(name, 'one', revision, { registration: registration(name, 'one', metadata) });

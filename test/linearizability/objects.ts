@@ -1,7 +1,7 @@
-import { encodeCommand } from '../../src/registry/commands.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
 import type { Command, CommandResult, Instance } from '../../src/shared/model/machine.ts';
-import { instancesOf } from '../registry/instances.ts';
+import { encodeCommand } from '../../src/state/registry/commands.ts';
+import { instancesOf } from '../state/registry/instances.ts';
 import type { Draw } from './generate.ts';
 import type { AppendMapInput, AppendMapOutput } from './models/append-map.ts';
 import type { RegisterInput, RegisterOutput, RegisterValue } from './models/register.ts';

@@ -7,9 +7,9 @@ import { Quotas } from '../../src/member/log/quotas.ts';
 import type { ReplicatedLog } from '../../src/member/log/replicated-log.ts';
 import { LocalRegistry } from '../../src/member/service/local-registry.ts';
 import { WatchHub } from '../../src/member/service/watch-hub.ts';
-import { type ClientCommand, decodeClientCommand } from '../../src/registry/commands.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
+import { type ClientCommand, decodeClientCommand } from '../../src/state/registry/commands.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 import { testContext, testReports } from './test-context.ts';
 

@@ -2,7 +2,7 @@ import { expect, onTestFinished } from 'vitest';
 import { Cluster, patientRequests } from '../harness/cluster.ts';
 import { contentOf } from '../harness/released-data.ts';
 import { call, registration } from '../harness/rest.ts';
-import { type Expected, type Scenario, unpackOldData } from '../migration/old-data.ts';
+import { type Expected, type Scenario, unpackOldData } from '../state/migration/old-data.ts';
 
 /** The cluster gets the options of the old release, which had no cluster secret. */
 export async function clusterWith(scenario: Scenario): Promise<readonly [Cluster, Expected]> {

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundle } from '../../scripts/bundle.ts';
-import { latestLevel } from '../../src/registry/levels.ts';
+import { latestLevel } from '../../src/state/registry/levels.ts';
 import { projectDirectory } from '../harness/python.ts';
 
 export const nextVersion = '99.0.0';
@@ -15,12 +15,12 @@ type Change = readonly [quoted: string, replacement: string];
  */
 const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/shared/base/runtime/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
-  'src/registry/levels.ts': [['\n];', "'notes'$&"]],
+  'src/state/registry/levels.ts': [['\n];', "'notes'$&"]],
   'proto/internal/command.proto': [
     ['oneof body {', '$& AddNote add_note = 100;'],
     ['message OpenTerm {', 'message AddNote { string note = 1; } $& string note = 100;'],
   ],
-  'src/registry/command-table.ts': [
+  'src/state/registry/command-table.ts': [
     [
       'const table: Table = {',
       `$& 'add-note': { field: 'addNote', level: ${latestLevel + 1}, check: null,
@@ -39,7 +39,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/member/log/proposals.ts': [
     ["{ type: 'open-term',", "$& note: this.#parts.levels.hasNotes ? 'field' : undefined,"],
   ],
-  'src/registry/command-executor.ts': [
+  'src/state/registry/command-executor.ts': [
     ['export class CommandExecutor<Reader = unknown> {', '$& notes = [];'],
     [
       '*execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {',
@@ -47,12 +47,12 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
        if (command.type === 'add-note') return { type: 'done' };`,
     ],
   ],
-  'src/registry/registry-state.ts': [
+  'src/state/registry/registry-state.ts': [
     ['export class RegistryState<Reader = unknown> {', '$& get notes() { return this.#executor.notes; }'],
     ['return { header,', '$& notes: this.notes,'],
     ['unrestored satisfies Record<string, never>;', '$& state.#executor.notes = capture.notes;'],
   ],
-  'src/registry/snapshot.ts': [
+  'src/state/registry/snapshot.ts': [
     ['} satisfies Record<string, { readonly read', 'notes: { read: JSON.parse, isOptional: true } $&'],
   ],
   'src/member/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],

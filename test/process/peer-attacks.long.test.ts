@@ -5,7 +5,7 @@ import { encodeBatch } from '../../src/consensus/transport/peer-codec.ts';
 import { clientOptions, peerTls } from '../../src/consensus/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../src/consensus/transport/tls/server-names.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../src/consensus/transport/transport.ts';
-import { encodeCommand } from '../../src/registry/commands.ts';
+import { encodeCommand } from '../../src/state/registry/commands.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { hashOf } from '../../src/api/access/secrets.ts';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../src/member/backup/backup-files.ts';
-import { instanceOf, pack } from '../../src/registry/catalog/packed-registration.ts';
-import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
 import { type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
+import { instanceOf, pack } from '../../src/state/registry/catalog/packed-registration.ts';
+import { CaptureDecoder, type RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { callAsAdmin } from '../harness/released-level-9.ts';
 import { call } from '../harness/rest.ts';
 

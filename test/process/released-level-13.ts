@@ -4,9 +4,9 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { backUpDirectory, saveBackup } from '../../src/member/backup/backup-files.ts';
-import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 import { restoringState } from '../../src/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
+import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { instancesIn } from '../harness/machine-driver.ts';
 import { captureIn } from './released-level-12.ts';
 

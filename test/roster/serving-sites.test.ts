@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { PackedRegistration } from '../../src/registry/catalog/packed-registration.ts';
 import { shortSite } from '../../src/roster/footprint.ts';
 import type { Occupant } from '../../src/roster/places.ts';
 import { ServingSites } from '../../src/roster/serving-sites.ts';
 import { siteOfHeader } from '../../src/shared/model/drains/addresses.ts';
+import { PackedRegistration } from '../../src/state/registry/catalog/packed-registration.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 /** Returns a service with an instance at each address. The id of an instance is its position. */

@@ -1,7 +1,7 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { RosterTable } from '../../src/roster/roster-table.ts';
 import { inOneGo, slice } from '../../src/shared/base/slices.ts';
+import { RegistryState } from '../../src/state/registry/registry-state.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';

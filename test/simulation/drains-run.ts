@@ -5,12 +5,12 @@
  */
 
 import type { Member } from '../../src/member/member.ts';
-import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
-import { decodeCommand } from '../../src/registry/commands.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
 import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import type { ServedOptions } from '../../src/shared/model/service.ts';
+import { instanceOf } from '../../src/state/registry/catalog/packed-registration.ts';
+import { decodeCommand } from '../../src/state/registry/commands.ts';
 import { type Host, Hosts } from './hosts.ts';
 import { DrainClients } from './locks/drain-clients.ts';
 import { memberCalls } from './locks/member-calls.ts';

@@ -1,8 +1,8 @@
 import type { Entry } from '../../src/consensus/raft/types.ts';
-import { decodeCommand } from '../../src/registry/commands.ts';
-import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 import { emptyState } from '../../src/roster/projected-state.ts';
 import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import { decodeCommand } from '../../src/state/registry/commands.ts';
+import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';
 
 /** A service's instances from `revision` on. */

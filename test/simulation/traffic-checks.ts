@@ -1,7 +1,7 @@
-import { presumptionLevel } from '../../src/registry/levels.ts';
-import type { RegistryState } from '../../src/registry/registry-state.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { choiceOf, conditionOf, firstChoice, trafficInterfaces } from '../../src/shared/model/traffic.ts';
+import { presumptionLevel } from '../../src/state/registry/levels.ts';
+import type { RegistryState } from '../../src/state/registry/registry-state.ts';
 import type { SimulatedWorld } from './world.ts';
 
 /** Returns the choice of each interface. The clients return even an unhealthy instance, so only their first choice counts. */

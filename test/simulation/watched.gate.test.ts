@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { toChangeEvent } from '../../src/history/watching.ts';
-import { toRecord } from '../../src/registry/catalog/views.ts';
-import { encodeCommand } from '../../src/registry/commands.ts';
 import type { Command } from '../../src/shared/model/machine.ts';
 import type { Registration, WatchEvent } from '../../src/shared/model/records.ts';
+import { toRecord } from '../../src/state/registry/catalog/views.ts';
+import { encodeCommand } from '../../src/state/registry/commands.ts';
 import { Journal } from './journal.ts';
 import { type KnownPast, Watched } from './watched.ts';
 import { SimulatedWorld } from './world.ts';

@@ -45,7 +45,7 @@ describe('the folders of src', () => {
   });
 
   test('the state machine and its views import no package that does I/O', () => {
-    const pure = /^(shared\/(model|consul|search)|formats|roster|registry|history(?!\/archive)|views)\//;
+    const pure = /^(shared\/(model|consul|search)|state(?!\/migration)|roster|history(?!\/archive)|views)\//;
     const harmless = ['node:crypto', 'node:v8', 'minisearch', 'porter2', 'semver', 'zod'];
     const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
     expect(others.map(shown)).toEqual([]);

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../src/shared/base/slices.ts';
-import { RecordedMachine } from '../registry/recorded-machine.ts';
+import { RecordedMachine } from '../state/registry/recorded-machine.ts';
 
 let machine: RecordedMachine;
 const problems = () => inOneGo(machine.overview()).value.problems;

@@ -1,14 +1,14 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { EventHistory } from '../../src/history/event-history.ts';
-import { checksLevel, locksLevel } from '../../src/registry/levels.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { unservedText } from '../../src/shared/model/advice/unserved.ts';
 import type { Overview } from '../../src/shared/model/overview.ts';
 import type { Registration } from '../../src/shared/model/records.ts';
+import { checksLevel, locksLevel } from '../../src/state/registry/levels.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { Verdicts } from '../../src/views/verdict/index.ts';
 import { registration } from '../harness/machine-driver.ts';
-import { RecordedMachine } from '../registry/recorded-machine.ts';
+import { RecordedMachine } from '../state/registry/recorded-machine.ts';
 
 let machine: RecordedMachine;
 const overview = (): Overview => inOneGo(machine.overview()).value;

@@ -18,18 +18,18 @@ import {
   snapshotPath,
 } from '../../consensus/storage/snapshot-file.ts';
 import { StorageDamagedError } from '../../consensus/storage/storage.ts';
-import { revisionAtFounding } from '../../registry/founding-numbers.ts';
-import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
+import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import { inOneGo } from '../../shared/base/slices.ts';
+import { firstIndexAfterBackup, indexOfRevision } from '../../shared/model/consul/indexes.ts';
+import { revisionAtFounding } from '../../state/registry/founding-numbers.ts';
+import { latestLevel, UnsupportedLevelError } from '../../state/registry/levels.ts';
 import {
   CaptureDecoder,
   type CaptureHeader,
   headerOf,
   type SnapshotHeader,
   withHeader,
-} from '../../registry/snapshot.ts';
-import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
-import { inOneGo } from '../../shared/base/slices.ts';
-import { firstIndexAfterBackup, indexOfRevision } from '../../shared/model/consul/indexes.ts';
+} from '../../state/registry/snapshot.ts';
 import { readSnapshot } from '../log/snapshot-keeper.ts';
 import { identityOf } from '../membership/founding.ts';
 import { type BackupOrigin, encodeBackup } from './backup.ts';

@@ -1,9 +1,9 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Membership, NodeId } from '../../consensus/raft/types.ts';
 import { encodeSnapshotFile, type SnapshotOrigin } from '../../consensus/storage/snapshot-file.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
-import { encodeCapture } from '../../registry/snapshot.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
+import { encodeCapture } from '../../state/registry/snapshot.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { RestoreOptions } from '../context/settings.ts';
 import type { Fingerprints } from './fingerprints.ts';

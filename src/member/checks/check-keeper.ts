@@ -22,8 +22,6 @@
  * name lookups, so hanging targets cannot use up those of the member.
  */
 
-import { removalByCheck } from '../../registry/check-states.ts';
-import { maxReportsPerCommand } from '../../registry/commands.ts';
 import { backoffMs } from '../../shared/base/backoff.ts';
 import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/model/checks/checks.ts';
 import { Streak } from '../../shared/model/checks/thresholds.ts';
@@ -31,6 +29,8 @@ import type { Endpoint } from '../../shared/model/endpoints.ts';
 import type { CheckReport, Instance } from '../../shared/model/machine.ts';
 import type { Registration } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { removalByCheck } from '../../state/registry/check-states.ts';
+import { maxReportsPerCommand } from '../../state/registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { maxTickCreditMs } from '../context/settings.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';

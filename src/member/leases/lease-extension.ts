@@ -1,8 +1,8 @@
-import { positionOfTtl } from '../../registry/check-states.ts';
-import { deadline } from '../../registry/leases.ts';
 import type { DelayedLease } from '../../shared/model/gateway.ts';
 import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import { slackMs } from '../../shared/model/leases/heartbeat-delays.ts';
+import { positionOfTtl } from '../../state/registry/check-states.ts';
+import { deadline } from '../../state/registry/leases.ts';
 
 const minWaitMs = 250;
 

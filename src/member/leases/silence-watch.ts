@@ -1,12 +1,12 @@
-import type { Row } from '../../registry/catalog/rows.ts';
-import type { MassSilence } from '../../registry/journal/cluster-journal.ts';
-import { massSilenceLevel } from '../../registry/levels.ts';
-import { sessionNodesOf } from '../../registry/locks/lost-locks.ts';
-import { isSpared } from '../../registry/presumptions.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
 import { memoize } from '../../shared/base/memoize.ts';
 import type { Command } from '../../shared/model/machine.ts';
 import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import type { Row } from '../../state/registry/catalog/rows.ts';
+import type { MassSilence } from '../../state/registry/journal/cluster-journal.ts';
+import { massSilenceLevel } from '../../state/registry/levels.ts';
+import { sessionNodesOf } from '../../state/registry/locks/lost-locks.ts';
+import { isSpared } from '../../state/registry/presumptions.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
 import { type Census, countingHosts, isMassSilence, suspectingSilence } from './host-census.ts';
 
 /** A census decides about the deadlines up to this long after its beginning. */

@@ -1,7 +1,7 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Membership, VoteResponse } from '../../consensus/raft/types.ts';
-import { causesLevel } from '../../registry/levels.ts';
 import type { NotedMember, OpenTermCommand } from '../../shared/model/machine.ts';
+import { causesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { vouchMs } from '../context/settings.ts';
 

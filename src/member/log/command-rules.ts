@@ -1,10 +1,8 @@
 /**
  * This table says how a member treats each command of a client on its way into the log, and under load. A new command
- * does not compile until it has a row. `registry/command-table.ts` says how a command is stored.
+ * does not compile until it has a row. `state/registry/command-table.ts` says how a command is stored.
  */
 
-import type { ClientCommand } from '../../registry/commands.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
 import { memoryOfSession } from '../../shared/model/keys/sessions.ts';
 import { type TransactKeysCommand, valueBytesOf } from '../../shared/model/keys/transactions.ts';
 import type { ClaimName } from '../../shared/model/leases/lease-commands.ts';
@@ -12,6 +10,8 @@ import type { ResignCommand } from '../../shared/model/machine.ts';
 import type { InstanceKey } from '../../shared/model/service.ts';
 import { isRenewal } from '../../shared/model/sources/source-commands.ts';
 import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
+import type { ClientCommand } from '../../state/registry/commands.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
 
 export interface Rule<C> {
   /**

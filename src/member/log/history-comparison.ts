@@ -1,7 +1,7 @@
 import { DifferentHistoryError } from '../../consensus/raft/data-loss.ts';
 import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { DifferentHistory, MemberReport } from '../../consensus/transport/transport.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
 
 /**
  * Two members can have different entries with the same index and term, after data directories were replaced by older

@@ -1,10 +1,10 @@
 import type { NodeId, ReadState } from '../../consensus/raft/types.ts';
 import type { ForwardCommands, ForwardRejected } from '../../consensus/transport/transport.ts';
-import type { ClientCommand } from '../../registry/commands.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
 import type { Backlog } from '../../shared/base/runtime/backlog.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import type { CommandResult, RenewedLease } from '../../shared/model/machine.ts';
+import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { CallLimits, LogProgress } from './call-types.ts';
 import { HeartbeatBatches } from './heartbeat-batches.ts';
 import { PendingReads } from './pending-reads.ts';

@@ -6,6 +6,11 @@ import type {
   ForwardedError,
   ForwardRejected,
 } from '../../consensus/transport/transport.ts';
+import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Command, RegistryEvent, Stamp } from '../../shared/model/machine.ts';
+import type { Registration } from '../../shared/model/records.ts';
 import {
   type ClientCommand,
   type DecodedCommand,
@@ -15,15 +20,10 @@ import {
   isHeartbeats,
   requestIdOf,
   stamping,
-} from '../../registry/commands.ts';
-import { causesLevel } from '../../registry/levels.ts';
-import { defaultRegistryLimits } from '../../registry/memories.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
-import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
-import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { Command, RegistryEvent, Stamp } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
+} from '../../state/registry/commands.ts';
+import { causesLevel } from '../../state/registry/levels.ts';
+import { defaultRegistryLimits } from '../../state/registry/memories.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { overloaded } from './call-errors.ts';
 import type { ClusterNotes } from './cluster-notes.ts';

@@ -1,5 +1,3 @@
-import type { ClientCommand } from '../../registry/commands.ts';
-import { shareOpenToCopies } from '../../registry/sources/source-quota.ts';
 import { memoryBudget, sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
@@ -15,6 +13,8 @@ import {
   estimateNewIndexMemory,
   shareForUpdates,
 } from '../../shared/model/stored/memory-estimate.ts';
+import type { ClientCommand } from '../../state/registry/commands.ts';
+import { shareOpenToCopies } from '../../state/registry/sources/source-quota.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { ruleOf } from './command-rules.ts';
 

@@ -1,9 +1,9 @@
 import { sealBlock } from '../../consensus/log-encoding/block.ts';
 import type { RaftConfig } from '../../consensus/raft/types.ts';
 import { flowControlWindowBytes } from '../../consensus/transport/limits.ts';
-import { unsyncedLevel } from '../../registry/levels.ts';
 import type { Random } from '../../shared/base/clock.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { unsyncedLevel } from '../../state/registry/levels.ts';
 import { type MemberSettings, ticksOf, vouchMs } from '../context/settings.ts';
 
 const mebibyte = 1024 * 1024;

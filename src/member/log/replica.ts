@@ -1,10 +1,10 @@
 import { payloadBytes } from '../../consensus/raft/log.ts';
 import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../consensus/raft/types.ts';
-import type { ClientCommand } from '../../registry/commands.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import type { CommandResult, RenewedLease } from '../../shared/model/machine.ts';
+import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { LogProgress } from './call-types.ts';
 import { LagDetector } from './lag-detector.ts';

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { MemberReport } from '../../consensus/transport/transport.ts';
-import { alignmentLevel } from '../../registry/levels.ts';
+import { alignmentLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { isUpToDate, type ReplicatedLog } from './replicated-log.ts';
 

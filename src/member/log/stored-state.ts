@@ -1,7 +1,7 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { adviceOf, type Finding, has } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 

@@ -1,9 +1,9 @@
 import type { Founder, NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { OpenedStorage } from '../../consensus/storage/storage.ts';
 import type { Introduction, PeerMessage } from '../../consensus/transport/transport.ts';
-import { latestLevel, memberRolesLevel } from '../../registry/levels.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
+import { latestLevel, memberRolesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { askLeader } from './ask-leader.ts';
 import { Founding } from './founding.ts';

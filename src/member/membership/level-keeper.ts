@@ -1,14 +1,14 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
-import { firstLevel, levelOf } from '../../registry/levels.ts';
 import { names } from '../../shared/model/advice/advice-text.ts';
 import type { Command } from '../../shared/model/machine.ts';
+import { firstLevel, levelOf } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 
 /**
- * Decides when the feature level rises (`src/registry/levels.ts`). A stopped member blocks the rise, because it may
+ * Decides when the feature level rises (`src/state/registry/levels.ts`). A stopped member blocks the rise, because it may
  * come back with an older release. Members that do not vote yet count too, because they may get a vote before the entry
  * is applied.
  */

@@ -11,10 +11,10 @@ import type {
 import { isAddress } from '../../consensus/transport/address.ts';
 import { RepeatedReasons } from '../../consensus/transport/grpc/repeated-reasons.ts';
 import type { OperatorRequest } from '../../consensus/transport/transport.ts';
-import { memberRolesLevel } from '../../registry/levels.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
+import { memberRolesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';

@@ -1,4 +1,3 @@
-import { combinedForMs, maxReportsPerAuditCommand } from '../../registry/journal/audit-journal.ts';
 import {
   type AuditReport,
   auditKeyOf,
@@ -6,6 +5,7 @@ import {
   isCombinable,
   isOfClient,
 } from '../../shared/model/access/audit.ts';
+import { combinedForMs, maxReportsPerAuditCommand } from '../../state/registry/journal/audit-journal.ts';
 
 /** Each kind of report has its own limit, so that refusals and reads cannot take the room of changes. */
 export const queueLimits = {

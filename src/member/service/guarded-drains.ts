@@ -1,7 +1,3 @@
-import { decisionIndexOf } from '../../registry/drains/attempts.ts';
-import { asLogged } from '../../registry/drains/drain-rows.ts';
-import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
-import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
 import { OneAtATime } from '../../shared/base/runtime/one-at-a-time.ts';
 import { crossingOf, outsideEnvironments } from '../../shared/model/access/environments.ts';
 import { asOutput } from '../../shared/model/checks/checks.ts';
@@ -24,6 +20,10 @@ import type {
 import { inService } from '../../shared/model/maintenance.ts';
 import type { DrainGuard, MaintenanceResult } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
+import { asLogged } from '../../state/registry/drains/drain-rows.ts';
+import { instancesOfNode, instancesOfService } from '../../state/registry/drains/drains.ts';
+import { attemptsLevel, guardLevel, runsLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
 import { instanceRequestId } from './writes/request-ids.ts';

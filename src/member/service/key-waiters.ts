@@ -1,7 +1,7 @@
-import { overlap } from '../../registry/keys/deletions.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import type { KeysQuery } from '../../shared/model/keys/keys.ts';
+import { overlap } from '../../state/registry/keys/deletions.ts';
 import { cutOffError } from './watch-hub.ts';
 
 /** A blocking read waits longer by up to this share, so that clients that began together do not return together. */

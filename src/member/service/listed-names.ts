@@ -1,6 +1,6 @@
-import { serversLevel } from '../../registry/levels.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { distinctName, nativeName } from '../../shared/model/consul/native-names.ts';
+import { serversLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 const maxChoices = 1_000;

@@ -1,6 +1,3 @@
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import { instanceOf } from '../../registry/catalog/packed-registration.ts';
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
@@ -24,6 +21,9 @@ import {
   type Visibility,
   withVisibility,
 } from '../../shared/model/visibility.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';

@@ -5,9 +5,6 @@
  * has.
  */
 
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { clientAuditLevel, maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
-import { auditLevel } from '../../registry/levels.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import {
   type AuditEntry,
@@ -22,6 +19,13 @@ import {
 } from '../../shared/model/access/audit.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { RecordAuditCommand } from '../../shared/model/machine.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import {
+  clientAuditLevel,
+  maxAuditCharacters,
+  type StoredAuditEntry,
+} from '../../state/registry/journal/audit-journal.ts';
+import { auditLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import { AuditQueue, callerKeyOf, kindOf } from './audit-queue.ts';

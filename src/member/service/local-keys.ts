@@ -1,4 +1,3 @@
-import { keyQuotaLevel } from '../../registry/levels.ts';
 import { sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import {
@@ -22,6 +21,7 @@ import {
   type TransactKeysCommand,
 } from '../../shared/model/keys/transactions.ts';
 import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import { keyQuotaLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';

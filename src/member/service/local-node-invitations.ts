@@ -1,5 +1,3 @@
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxNodeInvitations } from '../../registry/node-invitation-table.ts';
 import {
   type Enrolment,
   type EnrolmentRefusal,
@@ -13,6 +11,8 @@ import {
 } from '../../shared/model/access/node-invitations.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import { rightsOf, type TokenRecord } from '../../shared/model/tokens.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { maxNodeInvitations } from '../../state/registry/node-invitation-table.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { requireToken, toTokenRecord } from './local-tokens.ts';
 import type { Writes } from './writes/writes.ts';

@@ -3,8 +3,6 @@ import { concerns } from '../../history/cluster-event-reads.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import { RefusalRecord } from '../../history/refusal-record.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { toRecord } from '../../registry/catalog/views.ts';
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Lane, Requester, Scheduler } from '../../shared/base/runtime/scheduler.ts';
@@ -43,6 +41,8 @@ import {
   visibilityOfLookup,
   withVisibility,
 } from '../../shared/model/visibility.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { toRecord } from '../../state/registry/catalog/views.ts';
 import { makingGraph } from '../../views/graph.ts';
 import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';

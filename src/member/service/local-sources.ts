@@ -1,5 +1,3 @@
-import { maxActorCharacters } from '../../registry/commands.ts';
-import { furtherEnvironmentsLevel, sourcesLevel } from '../../registry/levels.ts';
 import { isFurther } from '../../shared/model/environment-names.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { CommandResult } from '../../shared/model/machine.ts';
@@ -23,6 +21,8 @@ import {
   parseSourceKey,
   withoutRefused,
 } from '../../shared/model/validation/source-requests.ts';
+import { maxActorCharacters } from '../../state/registry/commands.ts';
+import { furtherEnvironmentsLevel, sourcesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import { sourceRequestId } from './writes/request-ids.ts';

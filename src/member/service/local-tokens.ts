@@ -1,6 +1,3 @@
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxHashesPerCommand } from '../../registry/token-rows.ts';
-import { maxTokens } from '../../registry/token-table.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { TokenCommand } from '../../shared/model/machine.ts';
 import {
@@ -13,6 +10,9 @@ import {
   type TokenUpdate,
 } from '../../shared/model/tokens.ts';
 import { rightsAfter } from '../../shared/model/validation/token-request.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { maxHashesPerCommand } from '../../state/registry/token-rows.ts';
+import { maxTokens } from '../../state/registry/token-table.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ResultOf, Writes } from './writes/writes.ts';
 

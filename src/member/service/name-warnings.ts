@@ -1,5 +1,5 @@
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { clashText } from '../../shared/model/consul/spellings.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
 const maxLabelCharacters = 63;
 

@@ -1,8 +1,8 @@
-import { toRecord } from '../../registry/catalog/views.ts';
 import type { CommandResult, Instance, RegisterCommand } from '../../shared/model/machine.ts';
 import { ownerOf, refuseHosted } from '../../shared/model/owners.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../shared/model/records.ts';
 import { updated } from '../../shared/model/validation/validation.ts';
+import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import { unavailable } from '../log/call-errors.ts';

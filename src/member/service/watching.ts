@@ -3,7 +3,6 @@ import type { NextEvents } from '../../history/history.ts';
 import { statusGroupAt } from '../../history/status-groups.ts';
 import { visibleSideOf } from '../../history/visible-side.ts';
 import { toChangeEvent } from '../../history/watching.ts';
-import { toRecord } from '../../registry/catalog/views.ts';
 import { andThen } from '../../shared/base/eventually.ts';
 import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
@@ -17,6 +16,7 @@ import type {
   LongPoll,
   ServedOptions,
 } from '../../shared/model/service.ts';
+import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import { waitWithJitter } from './key-waiters.ts';

@@ -1,13 +1,13 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { writeBlockers } from '../../shared/model/advice/commit-ability.ts';
 import { type Finding, findingsOf, isReminder } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberStatus } from '../../shared/model/service.ts';
 import { roomForNewInstances } from '../../shared/model/stored/memory-estimate.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 import { differingOptions, servingOptions } from '../context/shared-options.ts';
 import { isUpToDate } from '../log/replicated-log.ts';

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { byFigure, type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 
 /** The load of one member, in the order of `loadFigures`. An unknown value is `NaN`. */
 export type LoadValues = readonly number[];

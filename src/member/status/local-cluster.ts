@@ -3,10 +3,6 @@ import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
 import type { CallReportStore } from '../../history/call-report-store.ts';
 import type { RefusalRecord } from '../../history/refusal-record.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { latestLevel } from '../../registry/levels.ts';
-import { restorePauseMs } from '../../registry/locks/locks.ts';
-import { hashInSlices } from '../../registry/snapshot.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';
@@ -24,6 +20,10 @@ import type {
   StatusOptions,
   Watcher,
 } from '../../shared/model/service.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { latestLevel } from '../../state/registry/levels.ts';
+import { restorePauseMs } from '../../state/registry/locks/locks.ts';
+import { hashInSlices } from '../../state/registry/snapshot.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';

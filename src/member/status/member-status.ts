@@ -1,9 +1,9 @@
 import type { Membership, NodeId } from '../../consensus/raft/types.ts';
 import { type MemberReport, storedIndexOf } from '../../consensus/transport/transport.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxLag } from '../../shared/model/advice/commit-ability.ts';
 import type { Load, MemberFigures } from '../../shared/model/figures.ts';
 import type { MemberStatus } from '../../shared/model/service.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { Situation } from './diagnosis.ts';
 import type { HeardReport } from './member-reports.ts';
 

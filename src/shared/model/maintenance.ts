@@ -14,7 +14,7 @@ export interface Maintenance {
 
 /**
  * Who can hold a drain: an operator or a restart of the instance, an operator or a restart of its node, Consul's
- * maintenance mode, and a successor with another id. `registry/drains/holders.ts` has their rules.
+ * maintenance mode, and a successor with another id. `state/registry/drains/holders.ts` has their rules.
  */
 export const drainHolders = ['operator', 'restart', 'node', 'node-restart', 'maintenance', 'successor'] as const;
 

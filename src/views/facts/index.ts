@@ -3,8 +3,6 @@
  * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
  */
 
-import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import { graceMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
@@ -21,6 +19,8 @@ import {
   verdictFor,
   verdictsOf,
 } from '../../shared/model/verdict.ts';
+import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { describingMinimum } from '../minimums.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';

@@ -1,8 +1,8 @@
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { Roster } from '../../roster/roster.ts';
 import type { ServiceFact } from '../../shared/model/causes/service-facts.ts';
 import type { RegistryEvent } from '../../shared/model/machine.ts';
 import type { EnvironmentVerdict } from '../../shared/model/verdict.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { maxNames } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';
 import type { Loss, Release } from '../why/losses.ts';

@@ -1,8 +1,6 @@
 /** Finds since when calls have been failing, across the restarts and the releases of the called instances. */
 
 import type { LocalEvents } from '../../history/local-events.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { graceMs } from '../../roster/roster.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
@@ -16,6 +14,8 @@ import {
 import { siteOfHeader } from '../../shared/model/drains/addresses.ts';
 import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import { isServing } from '../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { CallEvidence } from './calls.ts';
 
 const maxEvents = 300;

@@ -1,7 +1,5 @@
 /** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import {
   type CallerShortage,
@@ -12,6 +10,8 @@ import {
 } from '../../shared/model/causes/call-reports.ts';
 import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
 import type { FailingCalls, SteadyFailure } from '../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
 import { append, beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';

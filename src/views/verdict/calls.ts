@@ -1,6 +1,5 @@
 /** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls.md). */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import {
   type CallReports,
@@ -19,6 +18,7 @@ import { type InstanceHeader, unpackRegistration } from '../../shared/model/inst
 import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import type { Environment } from '../../shared/model/records.ts';
 import { standingOf } from '../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 
 export interface CallEvidence {
   readonly callReports: CallReports;

@@ -1,6 +1,5 @@
 /** Chooses the failure that a verdict names. */
 
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';
 import { leadingNames } from '../../shared/base/top-n.ts';
@@ -8,6 +7,7 @@ import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { Instance } from '../../shared/model/machine.ts';
 import { standingOf } from '../../shared/model/traffic.ts';
 import type { Failure } from '../../shared/model/verdict.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { removalOf } from '../service-past.ts';
 import type { Records } from './index.ts';
 import type { Shortage } from './shortage.ts';

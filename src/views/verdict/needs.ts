@@ -1,10 +1,10 @@
 /** Finds the environments in which other services need a service. */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { isPreview } from '../../shared/model/environment-names.ts';
 import type { Environment } from '../../shared/model/records.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
 /** `undefined` stands for the instances without an environment. */
 export type Environments = Set<Environment | undefined>;

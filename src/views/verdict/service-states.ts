@@ -3,8 +3,6 @@
  * A preview has no series, because each pull request would add new ones.
  */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../shared/model/overview.ts';
@@ -16,6 +14,8 @@ import {
   verdictsOf,
   verdictsOutsidePreviews,
 } from '../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { nodesIn } from '../../state/registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
 import { beyondPreviews, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';

@@ -1,6 +1,5 @@
 /** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
 
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
@@ -8,6 +7,7 @@ import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacanc
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../shared/model/verdict.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */

@@ -1,7 +1,5 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
-import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import type { Row } from '../../registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
@@ -15,6 +13,8 @@ import { isNodeInstance, standsForNodes } from '../../shared/model/nodes/nodes.t
 import type { Unserved } from '../../shared/model/overview.ts';
 import type { Environment } from '../../shared/model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import type { Row } from '../../state/registry/catalog/rows.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 
 export interface Tally {

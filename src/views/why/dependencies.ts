@@ -1,11 +1,11 @@
 /** The one search for causes in other services. It follows declared dependencies and failing calls alike. */
 
-import type { Copies } from '../../registry/sources/copies.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../shared/model/causes/call-reports.ts';
 import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import type { Environment } from '../../shared/model/records.ts';
 import { isReached } from '../../shared/model/selector/reach.ts';
+import type { Copies } from '../../state/registry/sources/copies.ts';
 import type { FailingLink } from '../facts/calls.ts';
 import type { CallTrail } from './call-trail.ts';
 import type { ReadBudget } from './event-reader.ts';

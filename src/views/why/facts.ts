@@ -1,4 +1,3 @@
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import { type ClusterEvent, disturbances } from '../../shared/model/causes/cluster-events.ts';
@@ -6,6 +5,7 @@ import type { Fact } from '../../shared/model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../shared/model/machine.ts';
 import { statedVersion } from '../../shared/model/nodes/instance-names.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';

@@ -1,5 +1,3 @@
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { isOfOtherBoot } from '../../registry/drains/hosted-drains.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import { collecting } from '../../shared/base/lazy-list.ts';
@@ -7,6 +5,8 @@ import { type Sliced, slice } from '../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import { agentService, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { isOfOtherBoot } from '../../state/registry/drains/hosted-drains.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
 import { type FoundOutage, findingOutage, isPassing, type OutageQuery } from './outages.ts';

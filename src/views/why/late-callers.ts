@@ -3,10 +3,10 @@
  * report nothing while their calls work, so the service may also have worked without that dependency.
  */
 
-import { eventHeaderOf } from '../../registry/catalog/packed-events.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import type { StoredCallReport } from '../../shared/model/causes/call-reports.ts';
 import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
 import { callersOf } from '../verdict/call-texts.ts';
 import { type Suspect, suspectOfDependency } from './contrast.ts';

@@ -1,8 +1,5 @@
 /** This file says which instance leads a service, and why. A change of the leader alone is no outage. */
 
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { mergedElectionsLevel } from '../../registry/levels.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
@@ -12,6 +9,9 @@ import { readReason, writeReason } from '../../shared/model/causes/recorded-reas
 import { electionOf } from '../../shared/model/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import { isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { mergedElectionsLevel } from '../../state/registry/levels.ts';
+import type { RegistryState } from '../../state/registry/registry-state.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';

@@ -1,12 +1,12 @@
 /** Describes a loss that the node of an instance has caused, so that all its services get one explanation. */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import { nodeProblemText, silenceText } from '../../shared/model/nodes/node-problems.ts';
 import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import type { Overview } from '../../shared/model/overview.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { nodeInstanceOf } from '../nodes.ts';
 import type { Loss } from './losses.ts';
 import { forcedIn, quoted, sentence, timeOf } from './sentences.ts';

@@ -1,8 +1,5 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
-import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
 import type { Explanation, Fact } from '../../shared/model/causes/explanation.ts';
@@ -15,6 +12,9 @@ import {
   verdictsOutsidePreviews,
   verdictText,
 } from '../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import type { ReadonlyClaimTable } from '../../state/registry/locks/claim-table.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';

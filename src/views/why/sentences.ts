@@ -1,4 +1,3 @@
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import { readReason } from '../../shared/model/causes/recorded-reasons.ts';
@@ -9,6 +8,7 @@ import { containerStarting, engineCheckIdOf } from '../../shared/model/nodes/eng
 import { instanceLabel, statedVersion } from '../../shared/model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import { isHosted } from '../../shared/model/owners.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;

@@ -1,9 +1,9 @@
 /** Puts into words what the history adds to the current facts: when an outage was, and which suspects it has. */
 
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
 import { verdictStates } from '../../shared/model/verdict.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { clauseOfAll, describingLosses, reasonKeyOf } from '../facts/reasons.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';

@@ -3,7 +3,7 @@ import { answersView } from '../../../src/api/dns/records.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { memoryUsed } from '../../garbage.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
-import { listed } from '../../registry/instances.ts';
+import { listed } from '../../state/registry/instances.ts';
 
 test.each(['A', 'SRV'])('the estimate of cached %s records covers their memory', (type) => {
   const instances = Array.from({ length: 20 }, (_, n) =>

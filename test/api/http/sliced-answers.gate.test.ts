@@ -5,10 +5,10 @@ import { encodedPage, recordBytes } from '../../../src/api/grpc/record-bytes.ts'
 import { jsonInSlices, ListInPieces } from '../../../src/api/http/sliced-json.ts';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { RegistrationMemory } from '../../../src/api/registration-memory.ts';
-import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import type { InstanceRecord, Registration } from '../../../src/shared/model/records.ts';
+import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 
 const driver = new MachineDriver();

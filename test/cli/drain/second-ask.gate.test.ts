@@ -1,13 +1,13 @@
 /** Runs the command against the real state machine, because only that knows whether a run has taken over a drain. */
 
 import { beforeEach, expect, it, vi } from 'vitest';
-import { instanceOf } from '../../../src/registry/catalog/packed-registration.ts';
-import { newRecord } from '../../../src/registry/catalog/views.ts';
-import { instancesOfService } from '../../../src/registry/drains/drains.ts';
 import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
 import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
-import { DrainDriver, ofRun } from '../../registry/drains/drain-driver.ts';
+import { instanceOf } from '../../../src/state/registry/catalog/packed-registration.ts';
+import { newRecord } from '../../../src/state/registry/catalog/views.ts';
+import { instancesOfService } from '../../../src/state/registry/drains/drains.ts';
+import { DrainDriver, ofRun } from '../../state/registry/drains/drain-driver.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 const name = 'web';

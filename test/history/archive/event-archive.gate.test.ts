@@ -10,7 +10,7 @@ import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { listed } from '../../registry/instances.ts';
+import { listed } from '../../state/registry/instances.ts';
 
 let directory: string;
 let database: Level<string, Buffer>;

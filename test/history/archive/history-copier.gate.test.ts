@@ -13,7 +13,7 @@ import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/his
 import { encodeEvents } from '../../../src/history/event-page.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
-import { listed } from '../../registry/instances.ts';
+import { listed } from '../../state/registry/instances.ts';
 
 const minutes = 60_000;
 

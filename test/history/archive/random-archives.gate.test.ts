@@ -13,7 +13,7 @@ import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';
-import { listed } from '../../registry/instances.ts';
+import { listed } from '../../state/registry/instances.ts';
 
 const names = ['web', 'web', 'web', 'billing', 'billing', 'rare'] as const;
 const msOf = (revision: number) => 1_000 * revision;

@@ -8,10 +8,10 @@ import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file
 import { encodeBackup } from '../../../src/member/backup/backup.ts';
 import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-room.ts';
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
-import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { membership } from '../../consensus/storage/samples.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { ChecksConfirmed, ConfirmChecks } from '../../../src/consensus/transport/transport.ts';
 import { CheckKeeper } from '../../../src/member/checks/check-keeper.ts';
-import { latestLevel } from '../../../src/registry/levels.ts';
 import type { Check, CheckBody, CheckStatus, ProbeResult } from '../../../src/shared/model/checks/checks.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseRegistration, sealed } from '../../../src/shared/model/validation/validation.ts';
+import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';
 import { testContext } from '../test-context.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { locksLevel } from '../../../src/registry/levels.ts';
-import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
-import { lockStep } from '../../registry/locks/lock-driver.ts';
+import { locksLevel } from '../../../src/state/registry/levels.ts';
+import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
+import { lockStep } from '../../state/registry/locks/lock-driver.ts';
 import { LeaseWorld, tickMs } from './lease-world.ts';
 
 let world: LeaseWorld;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/registry/levels.ts';
 import { nodeInstanceKey, toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import type { Registration } from '../../../src/shared/model/records.ts';
+import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/state/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
-import { lockStep } from '../../registry/locks/lock-driver.ts';
+import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
+import { lockStep } from '../../state/registry/locks/lock-driver.ts';
 import { LeaseWorld } from './lease-world.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { sourcesLevel } from '../../../src/registry/levels.ts';
+import { sourcesLevel } from '../../../src/state/registry/levels.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
-import { changing, opening, putOf } from '../../registry/sources/source-commands.ts';
+import { changing, opening, putOf } from '../../state/registry/sources/source-commands.ts';
 import { LeaseWorld } from './lease-world.ts';
 
 test('a source ages by the lease clock, across an outage and a change of the leader', () => {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import { type ClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import type { KeyOperation } from '../../../src/shared/model/keys/keys.ts';
+import { type ClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { Candidates } from '../../registry/locks/candidates.ts';
-import { claimCommand, claimIdOf, sessionRequest } from '../../registry/locks/lock-commands.ts';
+import { Candidates } from '../../state/registry/locks/candidates.ts';
+import { claimCommand, claimIdOf, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
 import { testContext, testReports } from '../test-context.ts';
 import { CallsWorld, settled, watched } from './calls-world.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { decodeClientCommand, maxLeasesPerCommand } from '../../../src/registry/commands.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { HeartbeatsCommand, RenewedLease } from '../../../src/shared/model/machine.ts';
+import { decodeClientCommand, maxLeasesPerCommand } from '../../../src/state/registry/commands.ts';
 import { CallsWorld, firstRequestId } from './calls-world.ts';
 
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };

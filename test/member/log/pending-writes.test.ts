@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { ForwardedError, ForwardRejected } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed } from '../../../src/member/log/proposals.ts';
-import { type ClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
+import { type ClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { claimCommand, claimIdOf } from '../../registry/locks/lock-commands.ts';
+import { claimCommand, claimIdOf } from '../../state/registry/locks/lock-commands.ts';
 import { CallsWorld, settled, watched } from './calls-world.ts';
 
 /** It takes twice as much memory as its text has characters. */

@@ -3,11 +3,11 @@ import type { Entry, ProposalRefusal, Role } from '../../../src/consensus/raft/t
 import type { ForwardedCommand } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import { decodeCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
+import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { testContext, testReports } from '../test-context.ts';
 

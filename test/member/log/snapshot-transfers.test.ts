@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { checksum } from '../../../src/consensus/log-encoding/checksum.ts';
-import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { emptyState } from '../../../src/roster/projected-state.ts';
+import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';

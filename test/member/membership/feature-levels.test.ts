@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { latestLevel, memberRolesLevel } from '../../../src/registry/levels.ts';
+import { latestLevel, memberRolesLevel } from '../../../src/state/registry/levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 

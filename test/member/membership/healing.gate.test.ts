@@ -5,7 +5,7 @@ import { decodeMember, encodeMember, format, memberPath } from '../../../src/con
 import { decodeBatch, encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
 import type { Introduction, PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { MembershipKeeper, memberRoleOf } from '../../../src/member/membership/membership-keeper.ts';
-import { memberRolesLevel } from '../../../src/registry/levels.ts';
+import { memberRolesLevel } from '../../../src/state/registry/levels.ts';
 import { membership } from '../../consensus/raft/harness/fixtures.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';

@@ -8,7 +8,7 @@ import {
   memberRoleOf,
   uselessReplacement,
 } from '../../../src/member/membership/membership-keeper.ts';
-import { memberRolesLevel } from '../../../src/registry/levels.ts';
+import { memberRolesLevel } from '../../../src/state/registry/levels.ts';
 import { testContext, testReports } from '../test-context.ts';
 
 /** The keeper of the leader `a`. The other voters have the whole log, unless `peers` says otherwise. */

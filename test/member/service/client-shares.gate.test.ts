@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { nothing } from '../../../src/member/log/quotas.ts';
 import { ClientShares } from '../../../src/member/service/client-shares.ts';
-import { listed } from '../../registry/instances.ts';
+import { listed } from '../../state/registry/instances.ts';
 
 test('a client holds what it registers until its leases end', () => {
   const shares = new ClientShares();

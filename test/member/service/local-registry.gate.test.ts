@@ -1,14 +1,14 @@
 import { createHook } from 'node:async_hooks';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { History } from '../../../src/history/history.ts';
-import { objectCache } from '../../../src/registry/catalog/object-cache.ts';
-import { toRecord } from '../../../src/registry/catalog/views.ts';
-import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { objectCache } from '../../../src/state/registry/catalog/object-cache.ts';
+import { toRecord } from '../../../src/state/registry/catalog/views.ts';
+import { revisionAtFounding } from '../../../src/state/registry/founding-numbers.ts';
 import { Verdicts } from '../../../src/views/verdict/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
-import { instancesOf } from '../../registry/instances.ts';
+import { instancesOf } from '../../state/registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';
 
 const record = (id?: string) => ({ name: 'svc', ...(id ? { id } : {}), version: '1.0.0', interfaces: { CLI: 'svc' } });

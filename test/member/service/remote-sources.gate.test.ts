@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
-import { maxCopiesPerEntry } from '../../../src/registry/sources/source-table.ts';
-import { changing, putOf } from '../../registry/sources/source-commands.ts';
+import { maxCopiesPerEntry } from '../../../src/state/registry/sources/source-table.ts';
+import { changing, putOf } from '../../state/registry/sources/source-commands.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
 let cluster: MemoryCluster;

@@ -9,7 +9,6 @@ import type { MemberContext } from '../../../src/member/context/member-context.t
 import { sharedOptions } from '../../../src/member/context/shared-options.ts';
 import { LocalCluster, type ObservedParts } from '../../../src/member/status/local-cluster.ts';
 import { RecentClients, xdsQuietMs } from '../../../src/member/status/recent-clients.ts';
-import { latestLevel } from '../../../src/registry/levels.ts';
 import type { Clock } from '../../../src/shared/base/clock.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
@@ -17,6 +16,7 @@ import { finding } from '../../../src/shared/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/shared/model/figures.ts';
 import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../../src/shared/model/sources/sources.ts';
+import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { entry, hashOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
 import { testContext } from '../test-context.ts';

@@ -45,18 +45,18 @@ export const apiMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The audit counts the reports of a repeated command twice',
-    file: 'src/registry/journal/audit-journal.ts',
+    file: 'src/state/registry/journal/audit-journal.ts',
     search: 'if (this.entries.some((entry) => entry.batch === batch)) return;',
     replacement: '',
-    caughtBy: [{ test: 'test/registry/audit-journal.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/audit-journal.test.ts' }],
   },
   {
     problem: null,
     title: 'Refused requests displace the changes in the audit',
-    file: 'src/registry/journal/audit-journal.ts',
+    file: 'src/state/registry/journal/audit-journal.ts',
     search: "if (result === 'refused') return 'refusal';",
     replacement: "if (result === 'refused') return 'change';",
-    caughtBy: [{ test: 'test/registry/audit-journal.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/audit-journal.test.ts' }],
   },
   {
     problem: null,

@@ -41,7 +41,7 @@ export const checkMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A mass silence keeps the sessions of a silent node',
-    file: 'src/registry/locks/session-table.ts',
+    file: 'src/state/registry/locks/session-table.ts',
     search: 'if (isExcused(state))',
     replacement: 'if (isExcused(state) && !check)',
     caughtBy: [{ test: 'test/member/leases/mass-silence.test.ts' }],

@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const ofState = 'test/registry/further-environments.test.ts';
+const ofState = 'test/state/registry/further-environments.test.ts';
 const ofVerdicts = 'test/views/verdict/previews.gate.test.ts';
 
 /** Separate environments and previews in the state machine and in the reports. */
@@ -16,7 +16,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service keeps the counts of each preview that it ever had',
-    file: 'src/registry/catalog/listed-service.ts',
+    file: 'src/state/registry/catalog/listed-service.ts',
     search: 'else if (sizeOf(counts) === 0) delete this.#environments[environment];',
     replacement: '',
     caughtBy: [{ test: ofState, named: 'previews that come and go' }],
@@ -24,7 +24,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A handover in a further environment cannot be confirmed',
-    file: 'src/registry/locks/elections.ts',
+    file: 'src/state/registry/locks/elections.ts',
     search: ', ...this.#vacancies.keysOf(name).sort()',
     replacement: '',
     caughtBy: [{ test: ofState, named: 'a handover and a lock' }],
@@ -40,9 +40,9 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The stored instances with prod in their Meta move to production one by one',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/state/registry/command-executor.ts',
     search: 'if (reaches(storedProductionLevel))',
     replacement: 'if (false)',
-    caughtBy: [{ test: 'test/registry/stored-production.test.ts', named: 'move in one entry' }],
+    caughtBy: [{ test: 'test/state/registry/stored-production.test.ts', named: 'move in one entry' }],
   },
 ];

@@ -7,7 +7,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A token gets a limit that a member of an earlier release would ignore',
-    file: 'src/registry/token-rows.ts',
+    file: 'src/state/registry/token-rows.ts',
     search: 'if (read_services) return limitedReadersLevel;',
     replacement: '',
     caughtBy: caughtIn('tokens'),
@@ -15,7 +15,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A watch continues after its token was narrowed, so its client keeps hidden instances for good',
-    file: 'src/registry/token-table.ts',
+    file: 'src/state/registry/token-table.ts',
     search: '? listed.visibilityRevision : revision;',
     replacement: '? listed.visibilityRevision : undefined;',
     caughtBy: caughtIn('tokens'),

@@ -519,10 +519,12 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Hundreds of instances with a thousand tags each are restored in one turn',
-    file: 'src/registry/catalog/catalog.ts',
+    file: 'src/state/registry/catalog/catalog.ts',
     search: 'lists > longStep ? longStep : 1',
     replacement: '1',
-    caughtBy: [{ test: 'test/registry/snapshot.test.ts', named: 'in short slices when its instances have many tags' }],
+    caughtBy: [
+      { test: 'test/state/registry/snapshot.test.ts', named: 'in short slices when its instances have many tags' },
+    ],
   },
   {
     problem: null,

@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const locks = 'src/registry/locks/locks.ts';
+const locks = 'src/state/registry/locks/locks.ts';
 const simulator = { simulatorSeeds: 10, world: 'locks' } as const;
 
 /** Sessions, native locks and elected leaders. */
@@ -16,7 +16,7 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A lock is lost when another member becomes the leader',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/state/registry/command-executor.ts',
     search: 'if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) {',
     replacement: `for (const { leaseId, renewedIndex } of coldStart || this.locks.isPaused ? [] : this.locks.leases.all())
       yield* this.locks.expiring({ leaseId, heartbeatIndex: renewedIndex, to: 'removed' });
@@ -42,15 +42,15 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A session releases a key that another session holds',
-    file: 'src/registry/keys/key-transaction.ts',
+    file: 'src/state/registry/keys/key-transaction.ts',
     search: "if (current?.session !== step.session) return 'not-holder';",
     replacement: "if (current?.session === undefined) return 'not-holder';",
-    caughtBy: [{ test: 'test/registry/locks/sessions.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/locks/sessions.test.ts' }],
   },
   {
     problem: null,
     title: 'The keys of a session that has ended can be locked again without the lock delay',
-    file: 'src/registry/locks/session-table.ts',
+    file: 'src/state/registry/locks/session-table.ts',
     search: 'delayMs > 0 ? this.#counters.leaseMs + delayMs : null',
     replacement: 'null',
     caughtBy: [{ test: 'test/api/consul/sessions.gate.test.ts', named: 'leave a lock delay' }],
@@ -74,7 +74,7 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Two simultaneous claims both get the name of a node',
-    file: 'src/registry/taken-node-names.ts',
+    file: 'src/state/registry/taken-node-names.ts',
     search: 'leaseId === holder.leaseId ||',
     replacement: 'leaseId === undefined || leaseId === holder.leaseId ||',
     caughtBy: [{ test: 'test/api/consul/nodes.gate.test.ts', named: 'only one of two simultaneous claims' }],
@@ -82,10 +82,10 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A session outlives the failure of its health check',
-    file: 'src/registry/locks/session-table.ts',
+    file: 'src/state/registry/locks/session-table.ts',
     search: 'if (this.#byInstance.has(text)) this.#changed.add(text);',
     replacement: '',
-    caughtBy: [{ test: 'test/registry/locks/sessions.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/locks/sessions.test.ts' }],
   },
   {
     problem: null,

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const bothPaths = { test: 'test/registry/routine-changes.test.ts' };
-const released = { test: 'test/registry/released-results.test.ts', named: 'many restarts of routine instances' };
+const bothPaths = { test: 'test/state/registry/routine-changes.test.ts' };
+const released = { test: 'test/state/registry/released-results.test.ts', named: 'many restarts of routine instances' };
 const ofHistory = (named: string) => ({ test: 'test/history/mass-restarts.gate.test.ts', named });
 
 /** The short cuts for routine instances, and the changes that the history omits after a mass restart. */
@@ -9,7 +9,7 @@ export const massRestartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A cold start erases the last heartbeat of a routine instance',
-    file: 'src/registry/catalog/rows.ts',
+    file: 'src/state/registry/catalog/rows.ts',
     search: 'if (state === simplyUp) numbers[first + column.lastHeartbeatMs]',
     replacement: 'numbers[first + column.lastHeartbeatMs]',
     caughtBy: [bothPaths],
@@ -17,7 +17,7 @@ export const massRestartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A routine change does not end the blocking queries of its service',
-    file: 'src/registry/routine-changes.ts',
+    file: 'src/state/registry/routine-changes.ts',
     search: 'changes?.noteStatus(this.#catalog.rows.registrationAt(slot).name);',
     replacement: 'void changes;',
     caughtBy: [bothPaths],
@@ -25,7 +25,7 @@ export const massRestartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A snapshot is loaded without the presumed instances in the indexes',
-    file: 'src/registry/catalog/catalog.ts',
+    file: 'src/state/registry/catalog/catalog.ts',
     search: 'this.#byValue.addAll(profile, up.concat(unknown));',
     replacement: 'this.#byValue.addAll(profile, up);',
     caughtBy: [released],

@@ -304,16 +304,16 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: "A member may forward a leader's own commands",
-    file: 'src/registry/commands.ts',
+    file: 'src/state/registry/commands.ts',
     search: 'if (check === null) throw',
     replacement: 'if (check === null) return command as ClientCommand;\n  if (check === null) throw',
     // The simulator cannot see this bug. The leader still refuses such a command, because `command-rules.ts` has no row for it.
-    caughtBy: [{ test: 'test/registry/commands.test.ts', named: "a client's command" }],
+    caughtBy: [{ test: 'test/state/registry/commands.test.ts', named: "a client's command" }],
   },
   {
     problem: null,
     title: 'The state machine ignores the node of a caller',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/state/registry/command-executor.ts',
     search: 'if (crossing) return',
     replacement: 'if (false) return',
     caughtBy: [{ test: 'test/api/access/nodes/through-agent.gate.test.ts', named: 'from other live nodes' }],
@@ -321,21 +321,21 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The leader does not check the content of a forwarded command',
-    file: 'src/registry/commands.ts',
+    file: 'src/state/registry/commands.ts',
     search: '  check(command);\n  return ',
     replacement: '  return ',
     caughtBy: [
-      { test: 'test/registry/commands.test.ts', named: "a client's command" },
+      { test: 'test/state/registry/commands.test.ts', named: "a client's command" },
       { simulatorSeeds: 100, from: laterClientsFrom + 41 },
     ],
   },
   {
     problem: null,
     title: 'A field of a later release is skipped, and the states of the members differ',
-    file: 'src/registry/commands.ts',
+    file: 'src/state/registry/commands.ts',
     search: "'manifest.log.v1.Command', 'reject')",
     replacement: "'manifest.log.v1.Command')",
-    caughtBy: [{ test: 'test/registry/commands.test.ts', named: 'a field that this version does not know' }],
+    caughtBy: [{ test: 'test/state/registry/commands.test.ts', named: 'a field that this version does not know' }],
   },
   {
     problem: 35,
@@ -569,10 +569,10 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An entry counts as applied although only a part of it is',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/state/registry/registry-state.ts',
     search: '    this.#fingerprint.add(index, stamp);\n',
     replacement: '    this.#fingerprint.add(index, stamp);\n    this.#appliedIndex = index;\n',
-    caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'counts as applied only at the end' }],
+    caughtBy: [{ test: 'test/state/registry/registry-state.test.ts', named: 'counts as applied only at the end' }],
   },
   {
     problem: null,
@@ -744,7 +744,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member skips what its release does not know',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/state/registry/command-executor.ts',
     search: '    checkLevel(featureLevel, this.#supportedLevel);\n',
     replacement: '',
     caughtBy: [

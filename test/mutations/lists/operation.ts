@@ -94,9 +94,9 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A cluster that continues after a later one gives smaller lease ids',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/state/registry/command-executor.ts',
     search: 'revisionAtFounding(this.wallMs) + 1);',
     replacement: '0);',
-    caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'when it continues after that one' }],
+    caughtBy: [{ test: 'test/state/registry/registry-state.test.ts', named: 'when it continues after that one' }],
   },
 ];

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const executor = 'src/registry/command-executor.ts';
-const unitTests = 'test/registry/presumptions.test.ts';
+const executor = 'src/state/registry/command-executor.ts';
+const unitTests = 'test/state/registry/presumptions.test.ts';
 
 /** The traffic of instances after a cold start. */
 export const presumptionMutations: readonly Mutation[] = [
@@ -24,7 +24,7 @@ export const presumptionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A cold start gives traffic to an instance that was unhealthy',
-    file: 'src/registry/presumptions.ts',
+    file: 'src/state/registry/presumptions.ts',
     search: " || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health",
     replacement: ' ? health',
     caughtBy: [

@@ -20,15 +20,15 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/shared/model/drains/servers.ts',
     search: 'life.fromMs <= untilMs || ',
     replacement: '',
-    caughtBy: [{ test: 'test/registry/drains/servers.gate.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/drains/servers.gate.test.ts' }],
   },
   {
     problem: null,
     title: 'A new worker of a drained server gets traffic',
-    file: 'src/registry/drains/instance-drains.ts',
+    file: 'src/state/registry/drains/instance-drains.ts',
     search: 'withDrain(own && heldOnlyBy(own, []), drain)',
     replacement: 'own',
-    caughtBy: [{ test: 'test/registry/drains/servers.gate.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/drains/servers.gate.test.ts' }],
   },
   {
     problem: null,
@@ -41,10 +41,10 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: "The end of a node's drain also ends the drain of an operator",
-    file: 'src/registry/drains/holders.ts',
+    file: 'src/state/registry/drains/holders.ts',
     search: "  node: ['node',",
     replacement: "  node: ['operator', 'node',",
-    caughtBy: [{ test: 'test/registry/drains/holders.gate.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/drains/holders.gate.test.ts' }],
   },
   {
     problem: null,
@@ -60,7 +60,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/shared/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs >= 0',
-    caughtBy: [{ test: 'test/registry/drains/turns.gate.test.ts' }],
+    caughtBy: [{ test: 'test/state/registry/drains/turns.gate.test.ts' }],
   },
   {
     problem: null,
@@ -73,18 +73,18 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A node gets its turn while its container is replaced',
-    file: 'src/registry/drains/drains.ts',
+    file: 'src/state/registry/drains/drains.ts',
     search: 'departed && !command.force',
     replacement: 'departed && command.force',
-    caughtBy: [{ test: 'test/registry/drains/departures.gate.test.ts', named: 'after a container is replaced' }],
+    caughtBy: [{ test: 'test/state/registry/drains/departures.gate.test.ts', named: 'after a container is replaced' }],
   },
   {
     problem: null,
     title: 'A crash loop keeps its node from ever getting a turn',
-    file: 'src/registry/drains/departures.ts',
+    file: 'src/state/registry/drains/departures.ts',
     search: 'now.leaseMs - since.atLeaseMs',
     replacement: 'now.leaseMs - last.atLeaseMs',
-    caughtBy: [{ test: 'test/registry/drains/departures.gate.test.ts', named: 'a crash loop' }],
+    caughtBy: [{ test: 'test/state/registry/drains/departures.gate.test.ts', named: 'a crash loop' }],
   },
   {
     problem: null,
@@ -97,7 +97,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A reboot ends its drain without a proof',
-    file: 'src/registry/drains/hosted-drains.ts',
+    file: 'src/state/registry/drains/hosted-drains.ts',
     search: '!stored || featureLevel < runsLevel',
     replacement: '!stored || featureLevel > 0',
     caughtBy: story('reboot'),
@@ -129,11 +129,11 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Two runs of a restart share one drain',
-    file: 'src/registry/drains/runs.ts',
+    file: 'src/state/registry/drains/runs.ts',
     search: "held.id === ''",
     replacement: "held.id !== ''",
     caughtBy: [
-      { test: 'test/registry/drains/runs.gate.test.ts', named: 'a second run waits until the first has died' },
+      { test: 'test/state/registry/drains/runs.gate.test.ts', named: 'a second run waits until the first has died' },
     ],
   },
   {

@@ -7,7 +7,7 @@ export const sourceMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The change of a deposed holder of a source applies',
-    file: 'src/registry/sources/source-table.ts',
+    file: 'src/state/registry/sources/source-table.ts',
     search: 'if (!row || holder?.leaseId !== command.leaseId)',
     replacement: 'if (!row || !holder)',
     caughtBy: [simulator],

@@ -85,7 +85,7 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A roster loses its failures at a restart during an upgrade',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/state/registry/registry-state.ts',
     search: 'if (this.position.featureLevel >= rostersLevel) return;',
     replacement: 'if (this.position.featureLevel > 0) return;',
     caughtBy: [{ test: 'test/roster/members.test.ts' }],

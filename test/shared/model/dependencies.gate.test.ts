@@ -4,7 +4,7 @@ import { type DependencyGraph, findingRelated, related } from '../../../src/shar
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
 import type { Status } from '../../../src/shared/model/records.ts';
 import { registration } from '../../harness/machine-driver.ts';
-import { graphOf as graphOfInstances, nodesOf } from '../../registry/graph-of.ts';
+import { graphOf as graphOfInstances, nodesOf } from '../../state/registry/graph-of.ts';
 import { pauseEvery } from '../base/pauses.ts';
 
 /** Written as `web>db,queue`, with `?` or `!` behind a name for unknown and unhealthy. */

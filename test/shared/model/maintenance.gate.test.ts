@@ -1,13 +1,13 @@
 import { beforeEach, expect, test } from 'vitest';
 import { groupingChanges, toPastChange } from '../../../src/history/grouped-changes.ts';
 import { toChangeEvent } from '../../../src/history/watching.ts';
-import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { differences } from '../../../src/shared/model/differences.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
 import type { MaintenanceUpdate } from '../../../src/shared/model/records.ts';
+import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { hashOf, MachineDriver, throughSnapshot } from '../../harness/machine-driver.ts';
-import { instancesOf } from '../../registry/instances.ts';
+import { instancesOf } from '../../state/registry/instances.ts';
 
 let machine: MachineDriver;
 

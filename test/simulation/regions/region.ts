@@ -1,8 +1,8 @@
 import { numbersOfRestore } from '../../../src/member/backup/backup-files.ts';
-import { decodeCommand } from '../../../src/registry/commands.ts';
 import { emptyState, type ProjectedState, restoringState } from '../../../src/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { Command, RegistryEvent } from '../../../src/shared/model/machine.ts';
+import { decodeCommand } from '../../../src/state/registry/commands.ts';
 import { Disturbances } from '../disturbances.ts';
 import { captureIn, type Host, Hosts } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { mergedElectionsLevel } from '../../../src/registry/levels.ts';
 import type { WhyQuery } from '../../../src/shared/model/causes/explanation.ts';
+import { mergedElectionsLevel } from '../../../src/state/registry/levels.ts';
 import { Incidents } from '../../harness/incidents.ts';
 
 const role = { candidate: true };

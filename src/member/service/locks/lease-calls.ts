@@ -1,6 +1,6 @@
-import type { BareLease } from '../../../registry/locks/bare-leases.ts';
 import { harmlessDelayMs } from '../../../shared/model/leases/heartbeat-delays.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import type { BareLease } from '../../../state/registry/locks/bare-leases.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import type { Readiness } from '../readiness.ts';
 import { type WriteParts, Writes } from '../writes/writes.ts';

@@ -1,6 +1,3 @@
-import { levelOf } from '../../../registry/levels.ts';
-import type { ClaimLease } from '../../../registry/locks/bare-leases.ts';
-import type { ReadonlyClaimTable } from '../../../registry/locks/claim-table.ts';
 import { coversEnvironment } from '../../../shared/model/access/environments.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
@@ -29,6 +26,9 @@ import {
   maxOwnerCharacters,
 } from '../../../shared/model/locks/locks.ts';
 import type { ReadResponse, ServedOptions } from '../../../shared/model/service.ts';
+import { levelOf } from '../../../state/registry/levels.ts';
+import type { ClaimLease } from '../../../state/registry/locks/bare-leases.ts';
+import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters } from '../key-waiters.ts';
 import { revocationRequestId } from '../writes/request-ids.ts';

@@ -1,5 +1,3 @@
-import type { SessionLease } from '../../../registry/locks/bare-leases.ts';
-import type { ReadonlySessionTable } from '../../../registry/locks/session-table.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   checkSession,
@@ -13,6 +11,8 @@ import {
 } from '../../../shared/model/keys/sessions.ts';
 import type { SessionResult } from '../../../shared/model/leases/lease-commands.ts';
 import type { LongPoll, ServedOptions } from '../../../shared/model/service.ts';
+import type { SessionLease } from '../../../state/registry/locks/bare-leases.ts';
+import type { ReadonlySessionTable } from '../../../state/registry/locks/session-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { KeyWaiters, waitWithJitter } from '../key-waiters.ts';
 import type { WriteParts } from '../writes/writes.ts';

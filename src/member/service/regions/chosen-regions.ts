@@ -1,6 +1,3 @@
-import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
-import { Page, type Selection } from '../../../registry/catalog/page.ts';
-import type { RegistryState } from '../../../registry/registry-state.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
 import type { Instance } from '../../../shared/model/machine.ts';
 import type { CopyAge } from '../../../shared/model/records.ts';
@@ -11,6 +8,9 @@ import {
   nearestDatacenter,
 } from '../../../shared/model/regions/datacenters.ts';
 import type { InstanceFilter, InstanceKey, ReadResponse } from '../../../shared/model/service.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { Page, type Selection } from '../../../state/registry/catalog/page.ts';
+import type { RegistryState } from '../../../state/registry/registry-state.ts';
 import { mergingPages, mergingService, type RegionSearch, selectingNearest } from './merged-searches.ts';
 import { namedRegionOf } from './region-filters.ts';
 

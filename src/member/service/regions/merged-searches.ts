@@ -3,9 +3,6 @@
  * catalogs before its first pause, so its result is one state of the registry.
  */
 
-import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
-import type { Page, Selection } from '../../../registry/catalog/page.ts';
-import { RowFilter } from '../../../registry/catalog/row-filter.ts';
 import { longStep, type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
 import type { Instance } from '../../../shared/model/machine.ts';
@@ -13,6 +10,9 @@ import { HealthyFirst } from '../../../shared/model/maintenance.ts';
 import { isPreferredToAllCopies, nearestInstances } from '../../../shared/model/regions/nearest.ts';
 import type { InstanceFilter, InstanceKey } from '../../../shared/model/service.ts';
 import { hidesAny, type VisibleFilter } from '../../../shared/model/visibility.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import type { Page, Selection } from '../../../state/registry/catalog/page.ts';
+import { RowFilter } from '../../../state/registry/catalog/row-filter.ts';
 
 /** The catalog of one region, with the filter for its instances. */
 export interface RegionSearch {

@@ -1,6 +1,5 @@
 /** This file checks the filter `datacenter` against what only a member knows: its own name and its remote sources. */
 
-import type { RegistryState } from '../../../registry/registry-state.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   allDatacenters,
@@ -9,6 +8,7 @@ import {
   normalDatacenter,
 } from '../../../shared/model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../../shared/model/service.ts';
+import type { RegistryState } from '../../../state/registry/registry-state.ts';
 
 type RegionFilter = Pick<InstanceFilter, 'datacenter' | 'leader'>;
 

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { encodeCommand } from '../../../registry/commands.ts';
 import type { TransactKeysCommand } from '../../../shared/model/keys/transactions.ts';
 import type { Revocation } from '../../../shared/model/locks/locks.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { sortedJson } from '../../../shared/model/validation/json-values.ts';
+import { encodeCommand } from '../../../state/registry/commands.ts';
 
 /**
  * The id covers the environments, so that a caller never gets the remembered result of a caller with other limits.

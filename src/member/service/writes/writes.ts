@@ -1,11 +1,11 @@
-import type { ClientCommand } from '../../../registry/commands.ts';
-import { levelOf, nodeLimitsLevel } from '../../../registry/levels.ts';
-import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../registry/node-boundary.ts';
 import { type NodeLimited, outsideNode } from '../../../shared/model/access/node-limits.ts';
 import { environmentRefusalError } from '../../../shared/model/environment-refusals.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import type { CommandResult } from '../../../shared/model/machine.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import type { ClientCommand } from '../../../state/registry/commands.ts';
+import { levelOf, nodeLimitsLevel } from '../../../state/registry/levels.ts';
+import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../state/registry/node-boundary.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
 import { ruleOf } from '../../log/command-rules.ts';

@@ -11,7 +11,7 @@
  * The index of a service comes from the revision of its last change. All members must report the same index for a
  * service, because a client can send its next blocking query to any member. If the last change of a service was the
  * removal of an instance, no remaining instance carries that revision. Snapshots therefore store the latest removals
- * (`registry/last-changes.ts`).
+ * (`state/registry/last-changes.ts`).
  */
 
 /** The founding revision is the founding time at this resolution. */

@@ -68,7 +68,7 @@ type RowOf<Name> = {
 
 export interface Field {
   readonly type: 'string' | 'number' | 'boolean' | 'object' | 'array';
-  /** The feature level that introduced the field (`src/registry/levels.ts`). */
+  /** The feature level that introduced the field (`src/state/registry/levels.ts`). */
   readonly level: number;
   readonly setBy: 'client' | 'member' | 'operator' | 'registry';
   /** An optional field is absent while it has its default value, such as `false` or an empty list. */

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { graphOf as graphOfInstances } from '../../../registry/graph-of.ts';
+import { graphOf as graphOfInstances } from '../../../state/registry/graph-of.ts';
 import { run } from '../../command-line.ts';
 import { recordOf, ScriptedMember } from '../../scripted-member.ts';
 

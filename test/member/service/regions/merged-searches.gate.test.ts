@@ -5,13 +5,13 @@ import {
   type RegionSearch,
   selectingNearest,
 } from '../../../../src/member/service/regions/merged-searches.ts';
-import { Catalog } from '../../../../src/registry/catalog/catalog.ts';
-import { Page } from '../../../../src/registry/catalog/page.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
 import { defaultTtlPolicy } from '../../../../src/shared/model/lease-times.ts';
 import type { Instance } from '../../../../src/shared/model/machine.ts';
 import { nearestInstances } from '../../../../src/shared/model/regions/nearest.ts';
 import { parseRegistration } from '../../../../src/shared/model/validation/validation.ts';
+import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
+import { Page } from '../../../../src/state/registry/catalog/page.ts';
 
 /** A search pauses after about 1,000 steps. */
 const perRegion = 1_500;

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { revisionAtFounding } from '../../../../src/registry/founding-numbers.ts';
 import {
   firstIndexAfterBackup,
   firstIndexAtFounding,
   indexOfRevision,
   revisionOfIndex,
 } from '../../../../src/shared/model/consul/indexes.ts';
+import { revisionAtFounding } from '../../../../src/state/registry/founding-numbers.ts';
 
 const today = revisionAtFounding(Date.UTC(2027, 0, 1));
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { newRecord } from '../../../../src/registry/catalog/views.ts';
 import { maxMinUp, minUpOf, shortfallOf } from '../../../../src/shared/model/drains/guard.ts';
 import { tooFewInstances } from '../../../../src/shared/model/drains/refusal.ts';
 import type { Instance } from '../../../../src/shared/model/machine.ts';
 import type { Metadata } from '../../../../src/shared/model/records.ts';
+import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { registration } from '../../../harness/machine-driver.ts';
-import { listed } from '../../../registry/instances.ts';
+import { listed } from '../../../state/registry/instances.ts';
 
 const instance = (id: string, metadata: Metadata = {}, more: Partial<Instance> = {}): Instance =>
   listed('billing', id, 1, { registration: registration('billing', id, metadata), ...more });

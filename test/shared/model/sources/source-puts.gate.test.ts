@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { decodeClientCommand, encodeCommand } from '../../../../src/registry/commands.ts';
 import type { SourcePut } from '../../../../src/shared/model/sources/source-commands.ts';
 import { asCopy, putOfInstance } from '../../../../src/shared/model/sources/source-puts.ts';
 import {
@@ -8,8 +7,9 @@ import {
   registrationToJson,
 } from '../../../../src/shared/model/stored/logged-registration.ts';
 import { parseSourceChange, withoutRefused } from '../../../../src/shared/model/validation/source-requests.ts';
+import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
-import { changing } from '../../../registry/sources/source-commands.ts';
+import { changing } from '../../../state/registry/sources/source-commands.ts';
 import { randomPut } from './random-puts.ts';
 
 const sampleSize = 1_500;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { encodeCommand } from '../../../../src/registry/commands.ts';
 import { emptyState } from '../../../../src/roster/projected-state.ts';
 import type { Metadata, Registration } from '../../../../src/shared/model/records.ts';
 import { memoryOf, registrationFromJson } from '../../../../src/shared/model/stored/logged-registration.ts';
+import { encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { heapUsed } from '../../../garbage.ts';
 import { captureOf, MachineDriver, registration, stateOf } from '../../../harness/machine-driver.ts';
 

@@ -1,0 +1,485 @@
+import { type LazyList, mapped } from '../../../shared/base/lazy-list.ts';
+import { canHaveSpellings } from '../../../shared/model/consul/spellings.ts';
+import type { ServiceNode } from '../../../shared/model/dependencies.ts';
+import { minUpOf } from '../../../shared/model/drains/guard.ts';
+import { isFurther, isPreview } from '../../../shared/model/environment-names.ts';
+import { type InstanceHeader, interfaceTypesOf } from '../../../shared/model/instance-header.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { assumedEnvironment, type Environment, type Status } from '../../../shared/model/records.ts';
+import type { CatalogConditions, ServiceSummary } from '../../../shared/model/service.ts';
+import type { Dependents } from './dependents.ts';
+import { IdOrder } from './id-order.ts';
+import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
+import { instanceOf } from './packed-registration.ts';
+import type { Profile } from './profiles.ts';
+import type { Row, RowReader } from './rows.ts';
+import { newestFirst } from './sorted-versions.ts';
+import type { StatusRun } from './status-runs.ts';
+import { ValueCounts } from './value-counts.ts';
+import { formatTimestamp } from './views.ts';
+
+const noInstances = { up: 0, unknown: 0, unhealthy: 0 };
+const statuses = Object.keys(noInstances) as readonly Status[];
+
+/** The most interface types, the most owners and the most tags that the summary of a service lists. */
+const maxValues = 20;
+
+/**
+ * The most dependencies of a service that the catalog and the graph show. 850 registrations can name a million
+ * dependencies, which would take a second to sort.
+ */
+const maxDependencies = 1_000;
+
+/** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
+const maxCopiedRows = 2_000;
+
+/** A smaller service counts its spellings again for each reader, which saves the memory. */
+const minRowsToKeepSpellings = 8;
+
+/** What all services of a catalog share. */
+export interface CatalogParts {
+  readonly rows: RowReader;
+  readonly dependents: Dependents;
+  /** The sum of the distinct tags, versions and other values of all services. */
+  values: number;
+  /** The sum of the further environments of all services. */
+  furtherEnvironments: number;
+}
+
+/** A profile that rows of the service have. Its values are counted only once. */
+interface ProfileUse {
+  readonly profile: Profile;
+  rows: number;
+  /** The end of the latest registration's text, which the next registration can probably share. */
+  end: string;
+}
+
+/** The rows of one service, and their aggregated counts and summaries. */
+export class ListedService implements Peers {
+  readonly name: string;
+  readonly #ids: IdOrder;
+  readonly #counts: Record<Status, number> = { up: 0, unknown: 0, unhealthy: 0 };
+  #draining = 0;
+  #candidates = 0;
+  /** The number of profiles that declare a minimum. */
+  #minimums = 0;
+  readonly #profiles = new Map<string, ProfileUse>();
+  #latest: ProfileUse | undefined;
+  readonly #dependencies = new ValueCounts();
+  readonly #versions = new ValueCounts();
+  readonly #interfaces = new ValueCounts();
+  readonly #owners = new ValueCounts();
+  readonly #regions = new ValueCounts();
+  /** An environment has an entry only while it has an instance. */
+  readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
+  #furtherEnvironments = 0;
+  readonly #tags = new ValueCounts();
+  /** The first reader counts the spellings, so that a start need not. Each change then updates the counts. */
+  #spellings: ValueCounts | undefined;
+  readonly #parts: CatalogParts;
+  /** The time of the last change, by the leader's wall clock; `null` until this process has applied a change. */
+  #changedMs: number | null = null;
+  #revision = 0;
+  #node: ServiceNode | null = null;
+  #summary: ServiceSummary | null = null;
+  /** The cached result of the last `summaryIn` call. */
+  #part: { readonly of: ServiceSummary; readonly environment: string; readonly summary: ServiceSummary } | null = null;
+
+  constructor(name: string, parts: CatalogParts) {
+    this.name = name;
+    this.#parts = parts;
+    this.#ids = new IdOrder(parts.rows);
+  }
+
+  get size(): number {
+    return this.#ids.slots.size;
+  }
+
+  /** The highest revision that an instance of this service has had in this process. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** The number of instances in each status. */
+  get counts(): Readonly<Record<Status, number>> {
+    return this.#counts;
+  }
+
+  /** The number of instances that drain, in any status. */
+  get draining(): number {
+    return this.#draining;
+  }
+
+  get hasCandidates(): boolean {
+    return this.#candidates > 0;
+  }
+
+  get declaresMinimum(): boolean {
+    return this.#minimums > 0;
+  }
+
+  /** Returns the spellings of the instances in no particular order, or `undefined` if all have the same one. */
+  clashingSpellings(): readonly string[] | undefined {
+    if (this.size < 2 || !canHaveSpellings(this.name)) return undefined;
+    const counts = this.#spellings ?? new ValueCounts();
+    if (!this.#spellings) for (const row of this.headers()) counts.change([this.#spellingOf(row)], 1);
+    if (this.size >= minRowsToKeepSpellings) this.#spellings = counts;
+    const spellings = [...counts.all()];
+    return spellings.length > 1 ? spellings : undefined;
+  }
+
+  #spellingOf({ registration }: Row): string {
+    return registration.consulName ?? this.name;
+  }
+
+  /** Returns the number of instances in each status, for one environment. */
+  countsIn(environment: Environment): Readonly<Record<Status, number>> {
+    return this.#environments[environment] ?? noInstances;
+  }
+
+  /** The environments that the instances name, in no particular order. */
+  get environments(): readonly Environment[] {
+    return Object.keys(this.#environments) as Environment[];
+  }
+
+  /** The number of separate environments and previews in which the service has an instance. */
+  get furtherEnvironments(): number {
+    return this.#furtherEnvironments;
+  }
+
+  /** The number of instances in each status, without those of previews. */
+  get countsOutsidePreviews(): Readonly<Record<Status, number>> {
+    if (this.#furtherEnvironments === 0) return this.#counts;
+    const counts = { ...this.#counts };
+    for (const preview of this.environments.filter(isPreview))
+      for (const status of statuses) counts[status] -= this.countsIn(preview)[status];
+    return counts;
+  }
+
+  get sizeOutsidePreviews(): number {
+    return sizeOf(this.countsOutsidePreviews);
+  }
+
+  /** Returns the number of instances in each environment, if all of them are up in one environment, and none drains. */
+  allServing(): Map<Environment, number> | undefined {
+    const named = this.environments;
+    const [environment = assumedEnvironment] = named;
+    const up = named.length === 0 ? this.#counts.up : this.countsIn(environment).up;
+    return up === this.size && this.#draining === 0 ? new Map([[environment, up]]) : undefined;
+  }
+
+  sizeIn(environment: string): number {
+    return sizeOf(this.#environments[environment] ?? noInstances);
+  }
+
+  get status(): Status {
+    return healthOf(this.#counts);
+  }
+
+  slotOf(id: string): number | undefined {
+    return this.#ids.slots.get(id);
+  }
+
+  find(id: string): Instance | undefined {
+    const row = this.headerOf(id);
+    return row && instanceOf(row);
+  }
+
+  headerOf(id: string): Row | undefined {
+    const slot = this.slotOf(id);
+    return slot === undefined ? undefined : this.#parts.rows.at(slot);
+  }
+
+  /** Yields the instances in the order of their leases. The iteration may continue after a change. */
+  *instances(): Iterable<Instance> {
+    for (const slot of this.#ids.slots.values()) yield instanceOf(this.#parts.rows.at(slot));
+  }
+
+  /** Works like `instances`, and parses nothing. */
+  *headers(): Iterable<Row> {
+    for (const slot of this.#ids.slots.values()) yield this.#parts.rows.at(slot);
+  }
+
+  get latest(): Shareable | undefined {
+    return this.#latest?.rows ? this.#latest : undefined;
+  }
+
+  withProfile(profileText: string): Shareable | undefined {
+    return this.#profiles.get(profileText);
+  }
+
+  /** Adds a row, whose id must not be listed yet. */
+  add(row: Row, slot: number): void {
+    this.#ids.add(row.registration.id, slot);
+    this.#revision = Math.max(this.#revision, row.revision);
+    this.#count(row, 1);
+    this.#draining += drained(row);
+  }
+
+  /** Lists a row with the profile of an earlier row. `countAlike` must follow before anybody reads this service. */
+  addAlike(id: string, slot: number, revision: number): void {
+    this.#ids.add(id, slot);
+    if (revision > this.#revision) this.#revision = revision;
+  }
+
+  /** Counts the rows of one profile that `addAlike` has listed. */
+  countAlike({ text, version, metadata }: Profile, up: number, unknown: number): void {
+    const ofEnvironment = metadata.environment ? this.#environments[metadata.environment] : undefined;
+    for (const counts of ofEnvironment ? [this.#counts, ofEnvironment] : [this.#counts]) {
+      counts.up += up;
+      counts.unknown += unknown;
+    }
+    this.#versions.raise(version, up + unknown);
+    (this.#profiles.get(text) as ProfileUse).rows += up + unknown;
+  }
+
+  replace(before: Row, after: Row): void {
+    this.#revision = Math.max(this.#revision, after.revision);
+    const draining = drained(after) - drained(before);
+    this.#draining += draining;
+    if (draining !== 0) this.#summary = null;
+    if (before.registration !== after.registration) {
+      this.#count(after, 1);
+      this.#count(before, -1);
+    } else if (before.status !== after.status) {
+      this.#countStatus(after, 1);
+      this.#countStatus(before, -1);
+    }
+  }
+
+  /** Works like `replace` and `changed` for the latest row of a run. */
+  statusChanged({ metadata }: Profile, { after, lastRevision, atMs }: StatusRun): void {
+    const ofEnvironment = metadata.environment && this.#environments[metadata.environment];
+    const up = after.status === 'up' ? 1 : -1;
+    this.#counts.up += up;
+    this.#counts.unknown -= up;
+    if (ofEnvironment) {
+      ofEnvironment.up += up;
+      ofEnvironment.unknown -= up;
+    }
+    this.#revision = lastRevision;
+    this.#node = null;
+    this.changed(atMs);
+  }
+
+  /** Records the time of a change that clients can see in one of the instances. */
+  changed(wallMs: number): void {
+    this.#changedMs = wallMs;
+    this.#summary = null;
+  }
+
+  remove(row: Row, slot: number): void {
+    this.#ids.remove(row.registration.id, slot);
+    this.#count(row, -1);
+    this.#draining -= drained(row);
+  }
+
+  #count(row: Row, change: 1 | -1): void {
+    this.#countStatus(row, change);
+    this.#spellings?.change([this.#spellingOf(row)], change);
+    const { profile, end } = row.registration;
+    if (profile.candidate) this.#candidates += change;
+    this.#countValues(this.#versions, [profile.version], change);
+    const use = this.#profiles.get(profile.text) ?? { profile, rows: 0, end };
+    use.rows += change;
+    if (change > 0) {
+      use.end = end;
+      this.#latest = use;
+    }
+    if (use.rows > Math.max(0, change)) return;
+    if (change > 0) this.#profiles.set(profile.text, use);
+    else this.#profiles.delete(profile.text);
+    this.#countProfile(profile, change);
+  }
+
+  #countProfile(profile: Profile, change: 1 | -1): void {
+    const { metadata } = profile;
+    this.#countValues(this.#interfaces, interfaceTypesOf(profile), change);
+    if (minUpOf(metadata)) this.#minimums += change;
+    for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
+      this.#parts.dependents.change(service, this.name, change > 0);
+    }
+    if (metadata.owner !== undefined) this.#countValues(this.#owners, [metadata.owner], change);
+    if (metadata.region !== undefined) this.#countValues(this.#regions, [metadata.region], change);
+    if (metadata.tags) this.#countValues(this.#tags, metadata.tags, change);
+  }
+
+  /** Calls `ValueCounts.change`, and updates the shared total of distinct values. */
+  #countValues(counts: ValueCounts, values: readonly string[], change: 1 | -1): readonly string[] {
+    const differing = counts.change(values, change);
+    this.#parts.values += change * differing.length;
+    return differing;
+  }
+
+  #countStatus({ status, registration }: Row, change: 1 | -1): void {
+    this.#counts[status] += change;
+    const { environment } = registration.metadata;
+    if (environment !== undefined) this.#countIn(environment, status, change);
+    this.#node = null;
+    this.#summary = null;
+  }
+
+  #countIn(environment: Environment, status: Status, change: 1 | -1): void {
+    const known = this.#environments[environment];
+    const counts = known ?? { ...noInstances };
+    counts[status] += change;
+    if (!known) this.#environments[environment] = counts;
+    else if (sizeOf(counts) === 0) delete this.#environments[environment];
+    else return;
+    if (!isFurther(environment)) return;
+    this.#furtherEnvironments += change;
+    this.#parts.furtherEnvironments += change;
+  }
+
+  /** Whether the lists of instances, versions and dependencies are sorted, so that a read has no work to do. */
+  get isInOrder(): boolean {
+    return this.#ids.isSorted && !this.#dependencies.isOutdated && !this.#versions.isOutdated;
+  }
+
+  /**
+   * Returns the current rows sorted by id. Later changes do not affect the list.
+   * @param isOneOfMany whether the reader takes the lists of many services at once, which then share one frozen table
+   */
+  sortedHeaders(isOneOfMany = false): LazyList<Row> {
+    const slots = this.slotsById();
+    if (!isOneOfMany && slots.length <= maxCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
+    const rows = this.#parts.rows.frozen();
+    return mapped(slots, (slot) => rows.at(slot));
+  }
+
+  sortedRegistrations(): readonly PackedRegistration[] {
+    return this.slotsById().map((slot) => this.#parts.rows.registrationAt(slot));
+  }
+
+  /** Works like `sortedHeaders`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */
+  sorted(): LazyList<Instance> {
+    return mapped(this.sortedHeaders(), instanceOf);
+  }
+
+  /** Returns the slots sorted by id. They are valid until an instance is removed, and for as long as a frozen view is. */
+  slotsById(): readonly number[] {
+    return this.#ids.sorted();
+  }
+
+  /** Sorts the lists of instances, versions and dependencies ahead of the next read. */
+  putInOrder(): void {
+    this.#versions.values(newestFirst);
+    this.slotsById();
+    this.#dependencies.some(maxDependencies);
+  }
+
+  /** Returns the service's node of the dependency graph. It is the same object until its content changes. */
+  node(): ServiceNode {
+    if (this.#node === null) {
+      const { up, unknown, unhealthy } = this.#counts;
+      this.#node = {
+        name: this.name,
+        status: this.status,
+        instances: up + unknown + unhealthy,
+        instances_up: up,
+        instances_unhealthy: unhealthy,
+        dependencies: this.#dependencies.some(maxDependencies),
+      };
+    }
+    return this.#node;
+  }
+
+  /** Returns the service's summary. It is the same object until its content changes. */
+  summary(): ServiceSummary {
+    const dependents = this.#parts.dependents.countOf(this.name);
+    if (this.#summary?.dependents !== dependents) {
+      const versions = this.#versions.values(newestFirst);
+      this.#summary = {
+        name: this.name,
+        ...numbersOf(this.#counts, this.#draining, versions, (version) => this.#versions.countOf(version)),
+        interfaces: this.#interfaces.some(maxValues),
+        owners: this.#owners.some(maxValues),
+        tags: this.#tags.some(maxValues),
+        dependencies: this.#dependencies.some(maxDependencies),
+        dependents,
+        changed_at: this.#changedMs === null ? null : formatTimestamp(this.#changedMs),
+      };
+    }
+    return this.#summary;
+  }
+
+  /** Works like `summary`, but limits the status, the versions and the counts to the instances of one environment. */
+  summaryIn(environment: string | undefined): ServiceSummary {
+    const whole = this.summary();
+    if (environment === undefined || this.sizeIn(environment) === this.size) return whole;
+    if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
+    const counts = { up: 0, unknown: 0, unhealthy: 0 };
+    const versions = new Map<string, number>();
+    let draining = 0;
+    for (const instance of this.headers()) {
+      const { version, metadata } = instance.registration;
+      if (metadata.environment !== environment) continue;
+      counts[instance.status]++;
+      versions.set(version, (versions.get(version) ?? 0) + 1);
+      draining += drained(instance);
+    }
+    const numbers = numbersOf(counts, draining, newestFirst([...versions.keys()]), (each) => versions.get(each) ?? 0);
+    this.#part = { of: whole, environment, summary: { ...whole, ...numbers } };
+    return this.#part.summary;
+  }
+
+  /** Yields the distinct profiles of the instances, in no particular order. */
+  *profiles(): Iterable<Profile> {
+    for (const { profile } of this.#profiles.values()) yield profile;
+  }
+
+  /** Yields the distinct tags, owners or regions of the service's instances. */
+  valuesOf(kind: 'tag' | 'owner' | 'region'): Iterable<string> {
+    return (kind === 'tag' ? this.#tags : kind === 'owner' ? this.#owners : this.#regions).all();
+  }
+
+  /** Whether the service has the requested status, and each other condition is met by at least one of its instances. */
+  meets({ status, tags = [], interface: type, environment, version, metadata }: CatalogConditions): boolean {
+    return (
+      tags.every((tag) => this.#tags.countOf(tag) > 0) &&
+      (type === undefined || this.#interfaces.countOf(type) > 0) &&
+      (environment === undefined || this.sizeIn(environment) > 0) &&
+      (version === undefined || this.#versions.countOf(version) > 0) &&
+      (metadata?.region === undefined || this.#regions.countOf(metadata.region) > 0) &&
+      (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0) &&
+      (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
+    );
+  }
+}
+
+// A new condition fails to compile here. Test it in `meets`, and then list it.
+null as unknown as keyof CatalogConditions satisfies
+  | 'status'
+  | 'tags'
+  | 'interface'
+  | 'environment'
+  | 'version'
+  | 'metadata';
+
+function numbersOf(
+  counts: Readonly<Record<Status, number>>,
+  draining: number,
+  versions: readonly string[],
+  countOf: (version: string) => number,
+) {
+  const { up, unhealthy, unknown } = counts;
+  return {
+    status: healthOf(counts),
+    versions,
+    version_counts: Object.fromEntries(versions.map((version) => [version, countOf(version)])),
+    instances: up + unhealthy + unknown,
+    instances_up: up,
+    instances_unhealthy: unhealthy,
+    instances_unknown: unknown,
+    instances_draining: draining,
+  };
+}
+
+const sizeOf = ({ up, unknown, unhealthy }: Readonly<Record<Status, number>>): number => up + unknown + unhealthy;
+
+const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);
+
+function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Status {
+  if (up > 0) return 'up';
+  return unknown > 0 ? 'unknown' : 'unhealthy';
+}

@@ -1,0 +1,97 @@
+/** An instance that returns to a drained node gets the node's drain, so the guard counts those that have just left. */
+
+import { canHaveSpellings, consulNameOf } from '../../../shared/model/consul/spellings.ts';
+import { countOf, minUpOf, type Shortfall } from '../../../shared/model/drains/guard.ts';
+import { shortFailureMs } from '../../../shared/model/drains/runs.ts';
+import { shortFailureOf, startOfCrashLoop } from '../../../shared/model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { holdersOf } from '../../../shared/model/maintenance.ts';
+import { isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../../shared/model/records.ts';
+import { checkCounts, parsed } from '../../instance-encoding/stored-values.ts';
+import { runsLevel, spellingsLevel } from '../levels.ts';
+import { siteHashOf } from './removed-drains.ts';
+import { needsNoTurn } from './runs.ts';
+import { type Now, unitAt } from './turns.ts';
+
+/**
+ * The removal of an instance from a node. Unlike a tombstone, it outlasts the return of the instance, and so can show a
+ * crash loop. Its metadata has only the node, the environment and the minimum.
+ */
+export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'> {
+  /** The name of the node in lower case. */
+  readonly node: string;
+  readonly place?: string;
+  /** The spelling, even if it equals the name. It is absent below `spellingsLevel`, and if the name can have no other one. */
+  readonly consul_name?: string;
+  readonly leaseId: number;
+  readonly lifeMs: number;
+  readonly atLeaseMs: number;
+}
+
+export function departureOf(instance: Instance, now: Now): Departure | null {
+  const { registration, maintenance, leaseId, registeredAtMs } = instance;
+  const node = registration.compat?.consul.hosted && nodeNameOf(registration);
+  if (now.featureLevel < runsLevel || !node || isNodeInstance(registration)) return null;
+  // An agent that returns asks for its maintenance again, and must get it.
+  if (holdersOf(maintenance).includes('maintenance')) return null;
+  const { name, id, metadata } = registration;
+  const { environment } = metadata;
+  const place = siteHashOf(registration);
+  const isSpelled = now.featureLevel >= spellingsLevel && canHaveSpellings(name);
+  return {
+    name,
+    id,
+    metadata: { [nodeKey]: node, ...(environment && { environment }), min_up: minUpOf(metadata) ?? 0 },
+    node: node.toLowerCase(),
+    ...(place && { place }),
+    ...(isSpelled && { consul_name: consulNameOf(registration) ?? name }),
+    leaseId,
+    lifeMs: Math.max(0, now.wallMs - registeredAtMs),
+    atLeaseMs: now.leaseMs,
+  };
+}
+
+export function parseDeparture(line: string): Departure {
+  const departure = parsed<Departure>(line);
+  const { name, id, node, metadata, leaseId, lifeMs, atLeaseMs } = departure;
+  checkCounts(leaseId, lifeMs, atLeaseMs, metadata?.min_up);
+  if ([name, id, node].some((each) => typeof each !== 'string'))
+    throw new Error(`The snapshot is damaged: the removal of '${name}/${id}' from its node is not valid.`);
+  return departure;
+}
+
+/**
+ * Returns the refusal for a needed instance that has just left a node. It also holds while that instance starts again.
+ * @param departures those of one service from the node, with the newest first
+ * @param listed all instances of that service
+ * @param ids its instances at the node
+ */
+export function shortfallOfDepartures(
+  guard: DrainGuard,
+  departures: readonly Departure[],
+  listed: readonly InstanceHeader[],
+  ids: readonly string[],
+  now: Now,
+): Shortfall | null {
+  const settled = new Set(
+    listed.filter((each) => needsNoTurn(each.maintenance, guard)).map((each) => each.registration.id),
+  );
+  // A count reads the whole service, so it is not repeated for each of many short-lived containers.
+  const spared = new Set<string>();
+  for (const last of departures) {
+    const { id, place, metadata } = last;
+    if (now.leaseMs - last.atLeaseMs >= shortFailureMs) break;
+    const need = `${metadata.environment} ${metadata.min_up} ${last.consul_name}`;
+    if (settled.has(id) || spared.has(need)) continue;
+    const own = departures.filter((each) => each.id === id || (place !== undefined && each.place === place));
+    for (const each of own) settled.add(each.id);
+    const since = startOfCrashLoop(own, ({ lifeMs }) => lifeMs) ?? last;
+    const count = countOf(last, listed, ids, Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0), unitAt(now));
+    const refusal = shortFailureOf(id, now.leaseMs - since.atLeaseMs, count, now.wallMs);
+    if (refusal) return refusal;
+    if (count.counting_total >= count.min_up) spared.add(need);
+  }
+  return null;
+}

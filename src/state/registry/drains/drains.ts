@@ -1,0 +1,207 @@
+import { crossingOf } from '../../../shared/model/access/environments.ts';
+import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import { isPartOfNode, keyOfNode } from '../../../shared/model/compat.ts';
+import { countOf, type Shortfall, type SpelledHeader } from '../../../shared/model/drains/guard.ts';
+import { isLaterStep } from '../../../shared/model/drains/runs.ts';
+import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
+import type {
+  CommandRefusal,
+  CommandResult,
+  SetMaintenanceCommand,
+  SetNodeMaintenanceCommand,
+} from '../../../shared/model/machine.ts';
+import { holdersOf } from '../../../shared/model/maintenance.ts';
+import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../../shared/model/records.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { anyNodeNamed } from '../catalog/node-instances.ts';
+import type { Row } from '../catalog/rows.ts';
+import { notListed } from '../command-results.ts';
+import { causesLevel, guardLevel, spellingsLevel } from '../levels.ts';
+import { shortfallOfDepartures } from './departures.ts';
+import type { InstanceDrains, Restarting } from './instance-drains.ts';
+import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
+import { heldBy, type Now, shortfallFor, unitAt } from './turns.ts';
+
+type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer'>;
+
+/** Changes one instance, and records `reason` with the event. */
+type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
+
+/**
+ * Applies the commands that drain instances. The count and the change are part of one log entry, so two drains cannot both
+ * use the last spare instance. What a source reports about its instances is a fact, and does not pass here.
+ */
+export class Drains {
+  readonly #position: Now;
+  readonly #stored: Stored;
+  readonly #catalog: ReadonlyCatalog;
+  readonly #write: Write;
+
+  constructor(position: Now, catalog: ReadonlyCatalog, stored: Stored, write: Write) {
+    this.#position = position;
+    this.#catalog = catalog;
+    this.#stored = stored;
+    this.#write = write;
+  }
+
+  ofInstance(command: SetMaintenanceCommand): CommandResult {
+    const { featureLevel } = this.#position;
+    if (featureLevel < causesLevel) return this.#write(command, undefined);
+    const { name, id } = command;
+    const decided = command.restart && this.#ofRun(command);
+    if (decided) return decided;
+    const ids = command.draining === undefined ? [id] : this.#stored.idsOfServer(name, id);
+    const isGuarding = begins(command) && featureLevel >= guardLevel;
+    const shortfall = isGuarding ? this.#shortfall(command, name, ids) : null;
+    if (shortfall && !command.force) return refusalFor(shortfall);
+    return this.#writeAll(command, ids, reasonFor(command, shortfall));
+  }
+
+  /** Gives the drain of a command to all workers of a server. Only the named instance gets the weight. */
+  #writeAll(command: SetMaintenanceCommand, ids: readonly string[], reason: string | undefined): CommandResult {
+    let result: CommandResult = notListed;
+    let revision = 0;
+    for (const id of ids) {
+      const written = this.#write(id === command.id ? command : { ...command, id, weight: undefined }, reason);
+      if (written.type === 'maintenance') revision = Math.max(revision, written.revision);
+      if (id === command.id) result = written;
+    }
+    return result.type === 'maintenance' ? { ...result, revision } : result;
+  }
+
+  /** Returns the result of a restart's command if a run or a successor decides it. */
+  #ofRun(command: SetMaintenanceCommand): CommandResult | null {
+    const { name, id, run, within } = command;
+    const restarting = this.#stored.restartingOf(name);
+    const named = restarting.find((each) => each.id === id);
+    const moved = begins(command) ? undefined : restarting.find(({ settings }) => settings.run?.id === run?.id);
+    const subject = named ?? moved;
+    if (!subject) {
+      const isReplaced = holdersOf(this.#catalog.find(name, id)?.maintenance).includes('successor');
+      return isReplaced && begins(command) ? notListed : null;
+    }
+    const crossing = within && crossingOf(within, subject);
+    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+    const held = subject.settings.run;
+    if (held && isRival(held, command, this.#position))
+      return refusalFor(heldBy(held, subject, this.#instancesOf(name), this.#position));
+    const ids = this.#stored.idsOfServer(name, subject.id);
+    const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject, ids) : null;
+    if (shortfall && !command.force) return refusalFor(shortfall);
+    return this.#writeAll({ ...command, id: subject.id }, ids, reasonFor(command, shortfall));
+  }
+
+  #shortfallOfTakeover(guard: DrainGuard, subject: Restarting, ids: readonly string[]): Shortfall | null {
+    const { name, id, settings, removedAtMs } = subject;
+    if (!needsNewTurn(settings, guard)) return null;
+    if (removedAtMs === undefined || ids.some((each) => this.#catalog.headerOf(name, each)))
+      return this.#shortfall(guard, name, ids);
+    const count = countOf(subject, this.#instancesOf(name), ids, guard.min_up, unitAt(this.#position));
+    return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
+  }
+
+  /** Below `spellingsLevel`, the guard does not learn the spellings, and so counts all instances together. */
+  #instancesOf(name: string): SpelledHeader[] {
+    const rows = instancesOfService(this.#catalog, name);
+    if (this.#position.featureLevel < spellingsLevel) return rows;
+    return rows.map((row) => {
+      const consul_name = row.registration.consulName;
+      return consul_name === undefined ? row : { ...row, consul_name };
+    });
+  }
+
+  #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {
+    return shortfallFor(guard, this.#instancesOf(name), ids, this.#position);
+  }
+
+  /** This does not pause, so that no reader sees a node of which only a part drains. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  ofNode(command: SetNodeMaintenanceCommand): CommandResult {
+    if (this.#position.featureLevel < guardLevel) return { type: 'done' };
+    const { draining, holder, reason, note, restart, run } = command;
+    const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
+    const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance');
+    if (instances.length === 0) return notListed;
+    // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
+    if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
+    const idsByService = new Map<string, string[]>();
+    for (const registration of instances) {
+      const { name, id } = registration;
+      const environments = limits.get(name);
+      const crossing = environments && crossingOf(environments, registration);
+      if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+      idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
+    }
+    for (const registration of instances) {
+      const { name, id } = registration;
+      const held = this.#catalog.find(name, id)?.maintenance?.nodeRun;
+      if (held && isRival(held, command, this.#position))
+        return refusalFor(heldBy(held, registration, this.#instancesOf(name), this.#position));
+    }
+    const shortfalls = new Map<string, Shortfall | null>();
+    for (const [name, ids] of begins(command) ? idsByService : []) {
+      // The node's own instance serves no requests, so it needs no spare.
+      if (standsForNodes(name)) continue;
+      const shortfall = this.#shortfall(command, name, ids);
+      if (shortfall && !command.force) return refusalFor(shortfall);
+      shortfalls.set(name, shortfall);
+    }
+    const departed = begins(command) ? this.#shortfallOfDeparted(command, idsByService) : null;
+    if (departed && !command.force) return refusalFor(departed);
+    let revision = 0;
+    for (const { name, id } of instances) {
+      const update = { type: 'set-maintenance', name, id, draining, holder, reason, note, restart, run } as const;
+      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), true);
+      if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
+    }
+    return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };
+  }
+
+  #shortfallOfDeparted(
+    command: SetNodeMaintenanceCommand,
+    idsByService: ReadonlyMap<string, readonly string[]>,
+  ): Shortfall | null {
+    if (needsNoTurn(anyNodeNamed(this.#catalog, command.node)?.maintenance, command)) return null;
+    const departures = this.#stored.departuresFrom(command.node);
+    for (const name of new Set(departures.map((each) => each.name))) {
+      const own = departures.filter((each) => each.name === name);
+      const listed = this.#instancesOf(name);
+      const shortfall = shortfallOfDepartures(command, own, listed, idsByService.get(name) ?? [], this.#position);
+      if (shortfall) return shortfall;
+    }
+    return null;
+  }
+}
+
+/** Returns the local instances of a service in the order of their leases. */
+export function instancesOfService(catalog: ReadonlyCatalog, name: string): Row[] {
+  return Array.from(catalog.service(name)?.headers() ?? []);
+}
+
+/**
+ * Returns the services of a node and the node's own instance, sorted by name and id.
+ * @param isOfAgent omits the external services, because a host agent would never end their maintenance
+ */
+export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgent = false): Registration[] {
+  return [...catalog.checked.withConsulKey(keyOfNode(node))]
+    .flatMap((leaseId) => catalog.byLease(leaseId)?.registration ?? [])
+    .filter((each) => isPartOfNode(each) && !(isOfAgent && each.compat?.consul.external))
+    .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
+}
+
+function begins({ draining, run }: Pick<SetMaintenanceCommand, 'draining' | 'run'>): boolean {
+  return draining === true && !isLaterStep(run);
+}
+
+function refusalFor(details: Shortfall): CommandRefusal {
+  return { type: 'refused', code: 'too_few_instances', details };
+}
+
+function reasonFor(
+  { note, reason }: Pick<SetMaintenanceCommand, 'note' | 'reason'>,
+  forced: Shortfall | null,
+): string | undefined {
+  if (!forced) return note;
+  return writeReason({ kind: 'forced-drain', minimum: String(forced.min_up), note: note ?? reason ?? '' });
+}

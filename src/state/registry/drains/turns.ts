@@ -1,0 +1,99 @@
+/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/model/drains/guard.ts`. */
+
+import {
+  type CountedUnit,
+  countOf,
+  isGuarded,
+  type Shortfall,
+  shortfallOf,
+} from '../../../shared/model/drains/guard.ts';
+import type { StoredRun } from '../../../shared/model/drains/runs.ts';
+import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import { unpackRegistration } from '../../../shared/model/instance-header.ts';
+import type { Stamp } from '../../../shared/model/machine.ts';
+import type { DrainGuard } from '../../../shared/model/records.ts';
+import { formatTimestamp } from '../catalog/views.ts';
+import { runsLevel, serversLevel } from '../levels.ts';
+import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
+
+export type Now = Stamp & { readonly featureLevel: number };
+
+export const unitAt = ({ featureLevel }: Now): CountedUnit =>
+  featureLevel >= serversLevel ? 'servers' : 'registrations';
+
+/** @param listed all instances of one service */
+export function shortfallFor(
+  guard: DrainGuard,
+  listed: readonly InstanceHeader[],
+  ids: readonly string[],
+  now: Now,
+): Shortfall | null {
+  const { min_up, restart } = guard;
+  const instances = withoutLapsedTurns(listed, ids, guard, now);
+  const shortfall = shortfallOf(instances, ids, min_up, unitAt(now));
+  if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
+  if (shortfall || !restart) return shortfall;
+  for (const instance of instances) {
+    const { id } = instance.registration;
+    if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
+    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now));
+    const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
+    if (refusal) return refusal;
+  }
+  return null;
+}
+
+/**
+ * Returns the instances as if other runs had not drained those with `ids`. If the request takes nothing more out of
+ * traffic, it also ignores the drains of silent runs elsewhere. Otherwise the runs that take over would wait for each other.
+ */
+function withoutLapsedTurns(
+  listed: readonly InstanceHeader[],
+  ids: readonly string[],
+  guard: DrainGuard,
+  now: Stamp,
+): readonly InstanceHeader[] {
+  const isOwn = ({ registration }: InstanceHeader): boolean => ids.includes(registration.id);
+  const stayDrained = listed
+    .filter(isOwn)
+    .every(({ maintenance }) => needsNoTurn(maintenance, guard) || hasLapsed(maintenance, guard, now));
+  return listed.map((each) =>
+    (isOwn(each) ? needsNewTurn(each.maintenance, guard) : stayDrained && hasLapsed(each.maintenance, guard, now))
+      ? { ...each, maintenance: undefined }
+      : each,
+  );
+}
+
+/** Returns the refusal for an instance whose drain another run holds. */
+export function heldBy(
+  rival: StoredRun,
+  subject: Parameters<typeof countOf>[0],
+  instances: readonly InstanceHeader[],
+  now: Now,
+): Shortfall {
+  const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
+  const count = countOf(subject, instances, [subject.id], 0, unitAt(now));
+  return { ...count, impossible: false, running, retry_in: secondsOf(rival.aliveUntilMs - now.leaseMs) };
+}
+
+/** Returns for how long an instance has been unhealthy, or has waited for its first results. */
+function failedMsOf({ registration, checks, leaseRenewedAtMs }: InstanceHeader, { wallMs, leaseMs }: Stamp): number {
+  // A source does not report since when an instance has failed, and a repair must stay possible.
+  if (registration.source) return Number.POSITIVE_INFINITY;
+  if (!checks) return Math.max(0, leaseMs - leaseRenewedAtMs - registration.ttl.unhealthy_after * 1_000);
+  const times = checks.map(({ status, sinceMs, sinceLeaseMs }) => {
+    // Each registration of a crash loop resets `sinceLeaseMs`, but not `sinceMs`.
+    if (status === 'critical') return Math.max(wallMs - sinceMs, leaseMs - sinceLeaseMs);
+    return status === 'unknown' ? leaseMs - sinceLeaseMs : 0;
+  });
+  return Math.max(0, ...times);
+}
+
+function secondsOf(ms: number): number {
+  return Math.max(1, Math.ceil(ms / 1_000));
+}
+
+function withoutLabels({ labels: _labels, ...shortfall }: Shortfall): Shortfall {
+  return shortfall;
+}

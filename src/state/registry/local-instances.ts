@@ -1,0 +1,399 @@
+import type { Sliced } from '../../shared/base/slices.ts';
+import {
+  type CheckResult,
+  type CheckState,
+  heartbeatsMissing,
+  isProbed,
+  needsHeartbeats,
+  statusOfChecks,
+} from '../../shared/model/checks/checks.ts';
+import { displacesPreview } from '../../shared/model/environment-refusals.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type {
+  CheckReport,
+  CommandResult,
+  DeregisterCommand,
+  ExpiryItem,
+  HeartbeatsCommand,
+  Instance,
+  RegisterCommand,
+  RenewedLease,
+  SetCheckCommand,
+  Tombstone,
+} from '../../shared/model/machine.ts';
+import type { ChangeType, Registration } from '../../shared/model/records.ts';
+import { registrationToJson } from '../../shared/model/stored/logged-registration.ts';
+import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import type { Catalog } from './catalog/catalog.ts';
+import { instanceOf } from './catalog/packed-registration.ts';
+import { type Renewal, renewed } from './catalog/renewal.ts';
+import { simplyUp } from './catalog/rows.ts';
+import {
+  afterLostLock,
+  type CheckMoment,
+  firstStates,
+  heartbeatArrived,
+  heartbeatsExcused,
+  positionOfTtl,
+  registeredAgain,
+  removalByCheck,
+  withoutResults,
+  withResult,
+} from './check-states.ts';
+import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { departureOf } from './drains/departures.ts';
+import { isOfOtherBoot } from './drains/hosted-drains.ts';
+import { InstanceDrains } from './drains/instance-drains.ts';
+import { nodeOfRemains, remainsOf } from './drains/removed-drains.ts';
+import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
+import { refusalOfEnvironment } from './further-environments.ts';
+import { copiedDependenciesLevel, extendedChecksLevel, failedChecksLevel, serviceOrderLevel } from './levels.ts';
+import type { Locks } from './locks/locks.ts';
+import type { Tombstones } from './memories.ts';
+import { presumptionOf, presumptionWith, withPresumption } from './presumptions.ts';
+import type { RoutineChanges } from './routine-changes.ts';
+import type { Copies } from './sources/copies.ts';
+import type { SourceTable } from './sources/source-table.ts';
+import { movedToProduction } from './stored-production.ts';
+
+/**
+ * A command renews this many leases before it yields. The limit is a count because the state machine must not read a
+ * clock.
+ */
+export const sliceInstances = 200;
+
+/** The counters, clocks and other parts of the state machine that the commands for instances use. */
+export interface InstanceHost {
+  revision: number;
+  nextLeaseId: number;
+  readonly featureLevel: number;
+  readonly entryIndex: number;
+  readonly wallMs: number;
+  readonly leaseMs: number;
+  readonly locks: Pick<Locks, 'renew'>;
+  readonly copies: Pick<Copies, 'all'>;
+  readonly sources: Pick<SourceTable, 'displaceCopy'>;
+  readonly routine: RoutineChanges;
+  isLeaseOfLostData(leaseId: number, instance: Instance): boolean;
+}
+
+/** Records the event for the change that produced the current revision. */
+type Announce = (type: ChangeType, instance: InstanceHeader, previous: InstanceHeader | null) => void;
+
+/** Applies the commands that change the instances of the local catalog. This class has no state of its own. */
+export class LocalInstances {
+  readonly drains: InstanceDrains;
+  readonly #host: InstanceHost;
+  readonly #catalog: Catalog;
+  readonly #tombstones: Tombstones;
+  readonly #announce: Announce;
+
+  constructor(host: InstanceHost, catalog: Catalog, tombstones: Tombstones, announce: Announce) {
+    this.#host = host;
+    this.#catalog = catalog;
+    this.#tombstones = tombstones;
+    this.#announce = announce;
+    this.drains = new InstanceDrains(host, catalog, tombstones, this.#replace.bind(this));
+  }
+
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  register(command: RegisterCommand): CommandResult {
+    const { registration, validateDependencies, updatesRevision, leaseId, within } = command;
+    const { name, id, metadata } = registration;
+    const before = this.#catalog.find(name, id);
+    if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
+    // The instance of a preview that loses its id passes nothing on, such as a drain or the results of checks.
+    const earlier = displacesPreview(before?.registration.metadata.environment, metadata.environment)
+      ? undefined
+      : before;
+    if (earlier && leaseId !== undefined && leaseId < earlier.leaseId) return leaseMismatch(earlier);
+    const refusal =
+      (before ? null : this.drains.refusalOf(registration, within)) ?? refusalOfEnvironment(command, this.#catalog);
+    if (refusal) return refusal;
+    if (validateDependencies) {
+      const copies = this.#host.featureLevel >= copiedDependenciesLevel ? [...this.#host.copies.all()] : [];
+      const isListed = (service: string) =>
+        this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
+      const missing = (metadata.dependencies ?? []).filter(
+        (dependency) => dependency !== name && !isListed(dependency),
+      );
+      if (missing.length > 0) return missingDependencies(missing);
+    }
+    if (before && updatesRevision !== undefined) return this.#update(before, registration);
+    // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
+    if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
+    const maintenance = this.drains.takeFor(registration, earlier, leaseId);
+    if (before) this.#catalog.remove(before);
+    else this.#host.sources.displaceCopy(name, id);
+    if (leaseId !== undefined) this.#continueAfter(leaseId);
+    // Results from before a reboot say nothing about the programs that run now.
+    const checked = earlier && isOfOtherBoot(earlier, registration) ? undefined : earlier;
+    const marksFailures = this.#host.featureLevel >= failedChecksLevel;
+    const checks = registration.checks && firstStates(registration, checked, this.#nextMoment(), marksFailures);
+    const fresh: Instance = {
+      registration,
+      leaseId: this.#host.nextLeaseId++,
+      status: checks ? statusOfChecks(checks) : 'up',
+      // An earlier registration time that lies in the future came from a wrong clock, and is corrected here.
+      registeredAtMs: Math.min(earlier?.registeredAtMs ?? this.#host.wallMs, this.#host.wallMs),
+      lastHeartbeatMs: this.#host.wallMs,
+      leaseRenewedAtMs: this.#host.leaseMs,
+      lastHeartbeatIndex: this.#host.entryIndex,
+      revision: ++this.#host.revision,
+      maintenance,
+      checks,
+    };
+    const instance = withPresumption(fresh, checks && presumptionWith(checked, checks));
+    this.#catalog.add(instance);
+    this.#tombstones.clear(name, id);
+    this.#announce(before ? 'updated' : 'registered', instance, before ?? null);
+    return registered(instance, before === undefined);
+  }
+
+  /**
+   * Makes sure that the next lease id is greater than the one that the client had. If this cluster continues from older
+   * data, the client's id can come from a later cluster, and an old process with such an id could otherwise take the
+   * instance back. An id that is too large for the current time cannot be real, and is ignored.
+   */
+  #continueAfter(leaseId: number): void {
+    if (leaseId <= revisionAtFounding(this.#host.wallMs + maxClockDifferenceMs)) {
+      this.#host.nextLeaseId = Math.max(this.#host.nextLeaseId, leaseId + 1);
+    }
+  }
+
+  #registerUnchanged(before: Instance): CommandResult {
+    const { registration, leaseId } = before;
+    const checks = before.checks?.map((state) => registeredAgain(state, this.#host));
+    const instance = { ...renewed(before, this.#renewal(this.#host.wallMs)), checks };
+    this.#catalog.replace(before, instance);
+    // For Consul's clients, a registration is no heartbeat.
+    if (!registration.compat) this.#setResult(instance, positionOfTtl(registration), heartbeatArrived);
+    return registered(this.#catalog.byLease(leaseId) ?? instance, false);
+  }
+
+  #update(previous: Instance, registration: Registration): CommandResult {
+    // An update that changes nothing gets no revision, so it wakes no watch and no long poll.
+    if (isSame(registration, previous)) return registered(previous, false);
+    const instance = { ...previous, registration, revision: ++this.#host.revision };
+    this.#replace(previous, instance);
+    return registered(instance, false);
+  }
+
+  /** Call this when the feature level reaches `storedProductionLevel`. The instances keep their leases. */
+  *movingStoredToProduction(): Sliced<void> {
+    let count = 0;
+    for (const row of this.#catalog.byService()) {
+      if (++count % sliceInstances === 0) yield;
+      const registration = movedToProduction(row);
+      if (registration) this.#update(instanceOf(row), registration);
+    }
+  }
+
+  *heartbeats({ leaseIds }: HeartbeatsCommand): Sliced<CommandResult> {
+    const renewal = this.#renewal(this.#host.wallMs);
+    let lease: RenewedLease | null = null;
+    const { rows } = this.#catalog;
+    const renew = (leaseId: number) => {
+      const slot = this.#catalog.slotOfLease(leaseId);
+      if (slot === undefined) return this.#host.locks.renew(leaseId);
+      const { source, ttl } = rows.registrationAt(slot);
+      if (source) return null;
+      const isDone = this.#host.routine.heartbeat(slot, renewal);
+      const { status, leaderToken } = isDone ? simplyUp : this.#heartbeat(rows.at(slot), renewal);
+      if (leaderToken !== undefined) return { status, lastHeartbeatMs: this.#host.wallMs, ttl, leaderToken };
+      // Most instances share one `ttl` object, so consecutive leases can share one result object.
+      if (lease?.ttl !== ttl || lease.status !== status) lease = { status, lastHeartbeatMs: this.#host.wallMs, ttl };
+      return lease;
+    };
+    const leases: (RenewedLease | null)[] = [];
+    for (const leaseId of leaseIds) {
+      if (leases.length > 0 && leases.length % sliceInstances === 0) yield;
+      leases.push(renew(leaseId));
+    }
+    return { type: 'heartbeats', leases };
+  }
+
+  /** Returns an instance that has the status and the leadership from after the heartbeat. */
+  #heartbeat(before: InstanceHeader, renewal: Renewal): InstanceHeader {
+    const { registration, leaseId, checks, status, maintenance } = before;
+    const { revision } = this.#host;
+    if (!checks && status !== 'up') this.#replace(before, renewed(before, renewal, 'up', ++this.#host.revision));
+    else this.#catalog.renew(leaseId, renewal);
+    const position = checks ? positionOfTtl(registration) : -1;
+    if (position >= 0 && checks?.[position]?.status !== 'passing')
+      this.#setResult(renewed(before, renewal), position, heartbeatArrived);
+    if (maintenance?.holders) this.drains.afterHeartbeat(leaseId);
+    return revision === this.#host.revision ? before : (this.#catalog.headerOfLease(leaseId) ?? before);
+  }
+
+  deregister({ name, id, leaseId, reason }: DeregisterCommand): CommandResult {
+    const instance = this.#catalog.find(name, id);
+    if (!instance) return notListed;
+    const isNewer = leaseId !== null && leaseId > instance.leaseId && this.#host.isLeaseOfLostData(leaseId, instance);
+    if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
+    this.#remove(instance, 'deregistered', reason);
+    return { type: 'deregistered', deregisteredAtMs: this.#host.wallMs };
+  }
+
+  setCheck({ name, id, check, status, output }: SetCheckCommand): CommandResult {
+    const before = this.#catalog.find(name, id);
+    const checks = before?.registration.checks ?? [];
+    const position = checks.findIndex((each) => each.id === check && !isProbed(each));
+    if (!before || position < 0) return notListed;
+    const renews = status !== 'critical' && checks[position]?.type === 'ttl';
+    const instance = renews ? renewed(before, this.#renewal(this.#host.wallMs)) : before;
+    this.#catalog.renew(before.leaseId, instance);
+    this.#setResult(instance, position, { status, output });
+    return { type: 'check-set' };
+  }
+
+  reportCheck(report: CheckReport): void {
+    const { leaseId, position, revision, removes } = report;
+    const instance = this.#catalog.byLease(leaseId);
+    if (instance?.checks?.[position]?.revision !== revision) return;
+    if (removes && removalByCheck(instance, position) <= this.#host.leaseMs) this.#remove(instance, 'expired');
+    else this.#setResult(instance, position, report);
+  }
+
+  #setResult(previous: InstanceHeader, position: number, result: CheckResult): void {
+    const now = this.#nextMoment();
+    const checks = (previous.checks ?? []).map((state, at) =>
+      at === position ? withResult(state, result, now) : state,
+    );
+    this.#setStates(previous, checks, presumptionWith(previous, checks));
+  }
+
+  #setStates(previous: InstanceHeader, checks: readonly CheckState[], presumed: Instance['presumed']): void {
+    if (presumed === previous.presumed && checks.every((state, at) => state === previous.checks?.[at])) return;
+    const instance = { ...previous, status: statusOfChecks(checks), revision: ++this.#host.revision, checks };
+    this.#replace(previous, withPresumption(instance, presumed));
+  }
+
+  #nextMoment(): CheckMoment {
+    return { wallMs: this.#host.wallMs, leaseMs: this.#host.leaseMs, revision: this.#host.revision + 1 };
+  }
+
+  expireOne({ leaseId, heartbeatIndex, to }: ExpiryItem): void {
+    const instance = this.#catalog.headerOfLease(leaseId);
+    // The expiry is void if a heartbeat was applied after the leader decided on it.
+    if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;
+    if (instance.registration.source) return;
+    if (to === 'removed') this.#remove(instanceOf(instance), 'expired');
+    else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
+    else if (instance.status === 'up')
+      this.#replace(instance, renewed(instance, instance, 'unhealthy', ++this.#host.revision));
+    else if (instance.presumed === 'up') this.#presumeUnhealthy(instance);
+  }
+
+  #presumeUnhealthy(instance: InstanceHeader): void {
+    this.#replace(instance, withPresumption({ ...instance, revision: ++this.#host.revision }, 'unhealthy'));
+  }
+
+  /** Takes a presumed instance that may be a former primary out of traffic, until the registry observes it again. */
+  doubt(leaseId: number): void {
+    const instance = this.#catalog.byLease(leaseId);
+    if (!instance?.presumed) return;
+    if (instance.checks) this.#setStates(instance, afterLostLock(instance, this.#nextMoment()), undefined);
+    else this.#presumeUnhealthy(instance);
+  }
+
+  /**
+   * Presumes that a silent instance still runs. Its lease is not renewed, so it expires as soon as the leader decides so.
+   * @returns the instance, unless a heartbeat or a failure came first
+   */
+  spare(item: ExpiryItem): Instance | undefined {
+    const before = this.#catalog.byLease(item.leaseId);
+    if (before?.lastHeartbeatIndex !== item.heartbeatIndex || before.registration.source || !isTakenAsUp(before))
+      return undefined;
+    const ofTtl = positionOfTtl(before.registration);
+    const checks = before.checks?.map((state, at) =>
+      at === ofTtl ? withResult(state, heartbeatsExcused, this.#nextMoment()) : state,
+    );
+    if (checks) this.#setStates(before, checks, presumptionOf(before, true));
+    else if (before.status === 'up')
+      this.#replace(before, renewed(before, before, 'unknown', ++this.#host.revision, 'up'));
+    return this.#catalog.byLease(item.leaseId);
+  }
+
+  /**
+   * Restarts all leases after a cold start.
+   * @param formerPrimaries the leases that get no presumption. It is `null` if nothing is presumed about any instance
+   */
+  *restarting(formerPrimaries: ReadonlySet<number> | null): Sliced<void> {
+    const { featureLevel, routine } = this.#host;
+    const { rows } = this.#catalog;
+    // A routine instance keeps the time of its last heartbeat, whatever the renewal says.
+    const renewal = this.#renewal(0);
+    const restart = (slot: number): void => {
+      const isDoubted = formerPrimaries?.has(rows.leaseIdAt(slot));
+      if (formerPrimaries && !isDoubted && routine.restart(slot, renewal)) return;
+      const before = rows.at(slot);
+      this.#restart(before, formerPrimaries ? presumptionOf(before, featureLevel >= failedChecksLevel) : undefined);
+      if (isDoubted) this.doubt(before.leaseId);
+    };
+    let count = 0;
+    for (const slots of featureLevel >= serviceOrderLevel ? this.#catalog.slotsByService() : [this.#catalog.slots()]) {
+      for (const slot of slots) {
+        restart(slot);
+        if (++count % sliceInstances === 0) yield;
+      }
+    }
+  }
+
+  /** Restarts the lease of an instance after a cold start, and forgets what heartbeats and probes have shown. */
+  #restart(before: InstanceHeader, presumed: Instance['presumed']): void {
+    const renewal = this.#renewal(before.lastHeartbeatMs);
+    if (
+      needsHeartbeats(before.registration) &&
+      !before.checks &&
+      (before.status !== 'unknown' || before.presumed !== presumed)
+    ) {
+      const after = renewed(before, renewal, 'unknown', ++this.#host.revision, presumed);
+      this.#replace(before, withPresumption(after, presumed));
+      return;
+    }
+    const instance = renewed(before, renewal);
+    this.#catalog.renew(before.leaseId, renewal);
+    if (!before.checks) return;
+    const marksFailures = this.#host.featureLevel >= extendedChecksLevel;
+    this.#setStates(
+      instance,
+      withoutResults(before, this.#nextMoment(), marksFailures, presumed === 'unhealthy'),
+      presumed,
+    );
+  }
+
+  /** Returns the values that restart a lease at the current log entry. */
+  #renewal(lastHeartbeatMs: number): Renewal {
+    return { lastHeartbeatMs, leaseRenewedAtMs: this.#host.leaseMs, lastHeartbeatIndex: this.#host.entryIndex };
+  }
+
+  /** Lists the next version of an instance, which has the current revision, and records the event. */
+  #replace(previous: InstanceHeader, instance: InstanceHeader): void {
+    this.#catalog.replace(previous, instance);
+    this.#announce(instance.status === previous.status ? 'updated' : 'status', instance, previous);
+  }
+
+  #remove(instance: Instance, cause: Tombstone['cause'], reason?: string): void {
+    const { name, id } = instance.registration;
+    this.#catalog.remove(instance);
+    this.#tombstones.add({
+      name,
+      id,
+      leaseId: instance.leaseId,
+      cause,
+      atWallMs: this.#host.wallMs,
+      atLeaseMs: this.#host.leaseMs,
+      ...nodeOfRemains(instance, this.#host.featureLevel),
+      ...remainsOf(instance, cause, this.#host.featureLevel, reason),
+    });
+    const departure = departureOf(instance, this.#host);
+    if (departure) this.#tombstones.addDeparture(departure);
+    this.#host.revision++;
+    this.#announce(cause, instance, instance);
+  }
+}
+
+function isSame(registration: Registration, listed: Instance): boolean {
+  return registrationToJson(registration) === registrationToJson(listed.registration);
+}

@@ -1,0 +1,54 @@
+import { checkSession, maxSessionIdCharacters } from '../../../shared/model/keys/sessions.ts';
+import type { LeaseCommand } from '../../../shared/model/leases/lease-commands.ts';
+import type { Table } from '../command-rows.ts';
+import { checkClaim, checkClaimName, checkLock, lockFromWire, lockToWire, sessionFromWire } from './lease-encoding.ts';
+
+/** The rows of the command table for claims and sessions. */
+export const leaseRows: Pick<Table, LeaseCommand['type']> = {
+  'claim-lock': {
+    field: 'claimLock',
+    level: 9,
+    toWire: (command) => ({ ...command, ...lockToWire(command) }),
+    fromWire(body) {
+      const { claimId, owner, ttl, queue, maxBytes } = body;
+      return { type: 'claim-lock', ...lockFromWire(body), claimId, owner, ttl, queue, maxBytes };
+    },
+    check: checkClaim,
+  },
+  'release-claim': {
+    field: 'releaseClaim',
+    level: 9,
+    toWire: ({ name, claimId }) => ({ name, claimId }),
+    fromWire: ({ name, claimId }) => ({ type: 'release-claim', name, claimId }),
+    check: checkClaimName,
+  },
+  'revoke-lock': {
+    field: 'revokeLock',
+    level: 9,
+    levelOfContent: ({ fencingToken, actor }) => (fencingToken || actor ? 10 : 9),
+    toWire: (command) => ({ ...lockToWire(command), fencingToken: command.fencingToken ?? 0 }),
+    fromWire: ({ fencingToken, ...lock }, { actor }) => ({
+      type: 'revoke-lock',
+      ...lockFromWire(lock),
+      ...(fencingToken ? { fencingToken } : {}),
+      ...(actor ? { actor } : {}),
+    }),
+    check: checkLock,
+  },
+  'create-session': {
+    field: 'createSession',
+    level: 9,
+    toWire: ({ session, maxBytes }) => ({ ...session, lifeMs: session.lifeMs ?? 0, maxBytes }),
+    fromWire: (body) => ({ type: 'create-session', session: sessionFromWire(body), maxBytes: body.maxBytes }),
+    check: ({ session }) => checkSession(session),
+  },
+  'destroy-session': {
+    field: 'destroySession',
+    level: 9,
+    toWire: ({ id }) => ({ id }),
+    fromWire: ({ id }) => ({ type: 'destroy-session', id }),
+    check({ id }) {
+      if (id.length > maxSessionIdCharacters) throw new Error('The id of its session is too long.');
+    },
+  },
+};

@@ -1,0 +1,170 @@
+/**
+ * The end of a session frees its keys in the same log entry. If the session holds more than 64 keys, they are freed in
+ * slices, and each slice gets a new index. Otherwise a blocking query that returned between two slices would miss the
+ * later keys. The lock delay of each key is a time on the lease clock, and is part of the replicated state. A session
+ * that depends on a health check ends in the entry that removes the check or makes it critical.
+ */
+
+import type { Sliced } from '../../../shared/base/slices.ts';
+import type { NodeLimited } from '../../../shared/model/access/node-limits.ts';
+import {
+  maxLockDelayMs,
+  maxSessions,
+  memoryOfSession,
+  type Session,
+  type SessionCheck,
+} from '../../../shared/model/keys/sessions.ts';
+import type { CreateSessionCommand, SessionResult } from '../../../shared/model/leases/lease-commands.ts';
+import type { InstanceKey } from '../../../shared/model/service.ts';
+import { isUnchecked } from '../../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { isExcused } from '../check-states.ts';
+import type { KeyStore } from '../keys/key-store.ts';
+import { lostLockBytesLevel, massSilenceLevel } from '../levels.ts';
+import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
+import { LostLocks, maxLostLockBytes } from './lost-locks.ts';
+
+const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
+
+/** Consul's sessions. They take their indexes from the key store, as they share one counter with the keys in Consul. */
+export class SessionTable {
+  readonly lostLocks = new LostLocks();
+  readonly #leases: BareLeases;
+  readonly #counters: Counters;
+  readonly #keys: KeyStore;
+  readonly #catalog: ReadonlyCatalog;
+  readonly #leaseIds = new Map<string, number>();
+  /** The ids of the sessions that depend on a check of each instance, oldest first. */
+  readonly #byInstance = new Map<string, Set<string>>();
+  /** The instances in `#byInstance` that the current entry has changed. */
+  readonly #changed = new Set<string>();
+  #bytes = 0;
+  /** The index of the last creation or end of a session, or 0 if there has been none. */
+  lastIndex = 0;
+
+  constructor(leases: BareLeases, counters: Counters, keys: KeyStore, catalog: ReadonlyCatalog) {
+    this.#leases = leases;
+    this.#counters = counters;
+    this.#keys = keys;
+    this.#catalog = catalog;
+  }
+
+  get used(): { readonly sessions: number; readonly bytes: number } {
+    return { sessions: this.#leaseIds.size, bytes: this.#bytes };
+  }
+
+  /** The index that a read of sessions shows. It is never 0. */
+  get index(): number {
+    return Math.max(this.lastIndex, this.#keys.firstIndex);
+  }
+
+  find(id: string): SessionLease | undefined {
+    const lease = this.#leases.get(this.#leaseIds.get(id) ?? 0);
+    return lease?.kind === 'session' ? lease : undefined;
+  }
+
+  holdsLock(id: string): boolean {
+    const [key] = this.#keys.heldBy(id);
+    return key !== undefined;
+  }
+
+  /** Returns the sessions with the oldest first. Later entries do not change the list. */
+  all(): Session[] {
+    const sessions: Session[] = [];
+    for (const lease of this.#leases.all()) if (lease.kind === 'session') sessions.push(lease.session);
+    return sessions;
+  }
+
+  create({ session: request, maxBytes, onNode }: CreateSessionCommand & NodeLimited): SessionResult {
+    const existing = this.find(request.id);
+    if (existing) return { type: 'session', outcome: 'done', createIndex: existing.session.createIndex };
+    for (const [position, check] of request.checks.entries()) {
+      const outcome = this.#problemOf(check, true);
+      if (outcome) return { type: 'session', outcome, position };
+    }
+    if (this.#leaseIds.size >= maxSessions) return { type: 'session', outcome: 'full', limit: 'count' };
+    if (this.#bytes + memoryOfSession(request) > maxBytes) return { type: 'session', outcome: 'full', limit: 'bytes' };
+    const createIndex = this.#announce(request.id);
+    const isOfNode = onNode?.node === request.node.toLowerCase();
+    const session: Session = { ...request, createIndex, ...(isOfNode && { isOfNode }) };
+    const lease: SessionLease = { kind: 'session', ...this.#leases.newTimes(), lifeMs: request.lifeMs, session };
+    this.#leases.begin(lease);
+    this.add(lease);
+    return { type: 'session', outcome: 'done', createIndex };
+  }
+
+  /** Enters a stored lease into the indexes. */
+  add({ leaseId, session }: SessionLease): void {
+    if (this.#leaseIds.has(session.id)) throw new Error('The snapshot is damaged: a session is a duplicate.');
+    this.#leaseIds.set(session.id, leaseId);
+    this.#bytes += memoryOfSession(session);
+    for (const text of session.checks.map(textOfInstance))
+      this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
+  }
+
+  /** Ends a session, and releases or deletes its keys. */
+  *ending({ leaseId, session }: SessionLease): Sliced<void> {
+    const { id, behavior, lockDelayNs } = session;
+    this.#leases.delete(leaseId);
+    this.#leaseIds.delete(id);
+    this.#bytes -= memoryOfSession(session);
+    for (const text of session.checks.map(textOfInstance)) {
+      const ids = this.#byInstance.get(text);
+      if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
+    }
+    this.#announce(id);
+    const { featureLevel, leaseMs: atLeaseMs, wallMs: atWallMs } = this.#counters;
+    if (featureLevel >= massSilenceLevel && this.holdsLock(id)) {
+      const maxBytes = featureLevel >= lostLockBytesLevel ? maxLostLockBytes : undefined;
+      this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs }, maxBytes);
+    }
+    const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
+    const delayedUntilMs = delayMs > 0 ? this.#counters.leaseMs + delayMs : null;
+    yield* this.#keys.freeing(id, behavior, delayedUntilMs, (key) => this.#leases.changes.push({ type: 'key', key }));
+  }
+
+  /** Notes that an instance has changed or was removed. `settling` must follow in the same entry. */
+  instanceChanged(instance: InstanceKey): void {
+    if (this.#byInstance.size === 0) return;
+    const text = textOfInstance(instance);
+    if (this.#byInstance.has(text)) this.#changed.add(text);
+  }
+
+  get isSettled(): boolean {
+    return this.#changed.size === 0;
+  }
+
+  /** Ends the sessions whose checks the current entry has removed or made critical. */
+  *settling(): Sliced<void> {
+    // The checks of a possible former primary count as never checked, but that doubt must not take a lock from anybody.
+    const needsResult = this.#counters.featureLevel < massSilenceLevel;
+    for (const text of this.#changed) {
+      for (const id of this.#byInstance.get(text) ?? []) {
+        const lease = this.find(id);
+        if (lease?.session.checks.some((check) => this.#problemOf(check, needsResult))) yield* this.ending(lease);
+        yield;
+      }
+    }
+    this.#changed.clear();
+  }
+
+  #problemOf({ name, id, check }: SessionCheck, needsResult: boolean): 'missing-check' | 'critical-check' | null {
+    const instance = this.#catalog.find(name, id);
+    const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
+    if (!instance || !state) return 'missing-check';
+    // A mass silence keeps the traffic of an instance, but not its locks.
+    if (isExcused(state)) return 'critical-check';
+    // Consul's API shows a check that has never had a result as critical.
+    return state.status === 'critical' || (needsResult && isUnchecked(state, instance)) ? 'critical-check' : null;
+  }
+
+  #announce(id: string): number {
+    this.#leases.changes.push({ type: 'session', id });
+    this.lastIndex = this.#keys.nextIndex();
+    return this.lastIndex;
+  }
+}
+
+export type ReadonlySessionTable = Pick<SessionTable, 'used' | 'index' | 'find' | 'all' | 'holdsLock'> & {
+  readonly lostLocks: Omit<LostLocks, 'add'>;
+};

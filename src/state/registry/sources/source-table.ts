@@ -1,0 +1,379 @@
+/**
+ * A source has one lease for all its instances. Unless the source is remote, its instances are in the catalog like all
+ * others, so reads, watches, DNS and the history treat them alike. They have no deadlines of their own. The leader
+ * checks each source four times a second, and one item of an `expire` command makes all its `up` instances `unknown`,
+ * or removes the source. Both delays run on the lease clock from the last change that reported the source as in sync. A
+ * holder that opens a stale source gets `unknown_after` for its first sync.
+ *
+ * The state machine decides who may write. Each opening gives the holder a new lease id, and a change with any other
+ * lease id has no effect. So a holder that was paused cannot undo the work of its successor. The state machine also
+ * refuses a registration, a deregistration or a heartbeat for an instance of a source, and a put for an instance of
+ * another owner.
+ *
+ * The registry never replaces a whole source. A change names its puts and its removals, and is applied in slices, with
+ * the puts first. The holder compares the listed instances with its origin and sends the differences, so an interrupted
+ * sync removes nothing. A put that changes nothing takes no revision. Each instance stores the drain and the weight
+ * that its source last reported, so that an operator's values stay until the source reports new ones.
+ *
+ * Whenever the instances become `unknown`, the holder's lease ends. This happens after `unknown_after`, after a restart
+ * of the whole cluster and after a restore. The holder then opens the source again and compares all instances, which
+ * makes them `up` again.
+ *
+ * Each change carries the quotas of the cluster, and the state machine checks each put against them.
+ */
+
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { crossingOf } from '../../../shared/model/access/environments.ts';
+import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { Command, CommandRefusal, ExpiryItem } from '../../../shared/model/machine.ts';
+import type { InstanceKey } from '../../../shared/model/service.ts';
+import type {
+  ChangeSourceCommand,
+  DeleteSourceCommand,
+  OpenSourceCommand,
+  RefusedItem,
+  SourceCommand,
+  SourceResult,
+} from '../../../shared/model/sources/source-commands.ts';
+import { maxSources, type SourceRecord } from '../../../shared/model/sources/sources.ts';
+import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
+import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
+
+/**
+ * One log entry changes at most this many copies when it changes a whole remote source. Entries are applied in order,
+ * so local heartbeats would otherwise wait until all copies of a large region have changed.
+ */
+export const maxCopiesPerEntry = 1_000;
+
+/** The command has changed only a part of the copies, and its sender must repeat it. */
+const unfinished: SourceResult = { type: 'done' };
+
+interface Row {
+  source: StoredSource;
+  readonly instances: SourceInstances;
+}
+
+/**
+ * The sources and their leases. The instances of a source have no deadlines of their own: one item of an `expire`
+ * command changes all of them, or the next part of a large remote source. Each loop yields after every instance, because one instance can take milliseconds.
+ */
+export class SourceTable {
+  readonly #host: SourceHost;
+  readonly #rows = new Map<string, Row>();
+
+  constructor(host: Omit<SourceHost, 'displaceCopy'>) {
+    this.#host = { ...host, displaceCopy: (name, id) => this.displaceCopy(name, id) };
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  /** Returns the sources with the oldest first. Later entries do not change the list. */
+  stored(): StoredSource[] {
+    return Array.from(this.#rows.values(), ({ source }) => source);
+  }
+
+  /** Returns the records of all sources, sorted by name. */
+  records(): SourceRecord[] {
+    return Array.from(this.#rows.values(), (row) => this.#recordOf(row)).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  record(name: string): SourceRecord | undefined {
+    const row = this.#rows.get(name);
+    return row && this.#recordOf(row);
+  }
+
+  /** Whether a change with this lease id would be accepted. */
+  isHeldWith(name: string, leaseId: number): boolean {
+    return this.#rows.get(name)?.source.holder?.leaseId === leaseId;
+  }
+
+  /** Returns the items for an `expire` command at this time on the lease clock. */
+  dueAt(leaseMs: number): ExpiryItem[] {
+    return [...this.#rows.values()].flatMap((row) => {
+      const { source } = row;
+      const to = dueExpiry(source, leaseMs) ?? (this.#isPartlyDistrusted(row) ? 'unhealthy' : null);
+      return to ? { leaseId: source.expiryId, heartbeatIndex: source.deadlinesIndex, to } : [];
+    });
+  }
+
+  /** Refuses a command with which another writer would replace or remove the instance of a source, or create one. */
+  refusalOf(command: Command): CommandRefusal | null {
+    if (command.type === 'set-maintenance') return this.#refusalForCopy(command);
+    if (command.type !== 'register' && command.type !== 'deregister') return null;
+    const { name, id } = command.type === 'register' ? command.registration : command;
+    const listed = this.#rows.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
+    const source = listed?.source ?? (command.type === 'register' ? command.registration.source : undefined);
+    if (source !== undefined) return { type: 'refused', code: 'owned_by_source', details: { source } };
+    return command.type === 'deregister' ? this.#refusalForCopy(command) : null;
+  }
+
+  /** A command with another lease id is not meant for the copy, but for a local instance that had the same id. */
+  #refusalForCopy({ name, id, leaseId }: InstanceKey & { readonly leaseId?: number | null }): CommandRefusal | null {
+    const copy = this.#host.copies.find(name, id);
+    const datacenter = copy?.registration.datacenter;
+    if (!copy || datacenter === undefined || (leaseId ?? copy.leaseId) !== copy.leaseId) return null;
+    return { type: 'refused', code: 'owned_by_source', details: { source: datacenter, datacenter } };
+  }
+
+  /**
+   * Removes the copy with this name and id, if there is one, because a local instance takes its place. The lease of the
+   * holder ends, so that the holder compares all instances again and finds out that the copy is missing.
+   */
+  displaceCopy(name: string, id: string): void {
+    const copy = this.#host.copies.find(name, id);
+    const row = copy && this.#rows.get(copy.registration.source ?? '');
+    if (!row) return;
+    row.source = { ...row.source, holder: null };
+    row.instances.drop(copy, 'deregistered', undefined, 'a local instance was registered with the same id');
+  }
+
+  *execute(command: SourceCommand): Sliced<SourceResult> {
+    if (command.type === 'open-source')
+      return (yield* this.#findingOutside(command)) ?? (yield* this.#opening(command));
+    return yield* command.type === 'change-source' ? this.#changing(command) : this.#deleting(command);
+  }
+
+  /** Applies the items of an `expire` command that name a source whose deadlines have not moved since. */
+  *expiring(items: readonly ExpiryItem[]): Sliced<void> {
+    for (const row of this.#rows.values()) {
+      const { name, expiryId, deadlinesIndex } = row.source;
+      const item = items.find(({ leaseId }) => leaseId === expiryId);
+      if (item?.heartbeatIndex !== deadlinesIndex) continue;
+      const reason = writeReason({ kind: 'source-not-renewed', source: name });
+      yield* item.to === 'removed' ? this.#removing(row, 'expired', undefined, reason) : this.#distrusting(row, reason);
+    }
+  }
+
+  /**
+   * Makes all sources stale after a cold start or a restore, because their origins may have changed meanwhile.
+   * @param presumes whether the instances keep their traffic until their source is in sync again, or until its
+   *   `unknown_after` has passed. A source whose `unknown_after` had passed before gets no further time.
+   */
+  *restarting(reason: string | undefined, presumes: boolean): Sliced<void> {
+    const { entryIndex: deadlinesIndex, leaseMs: trustedAtMs } = this.#host.counters;
+    for (const row of this.#rows.values()) {
+      if (presumes && row.source.trustedAtMs !== null) {
+        row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs, isStale: true };
+        const isUp = ({ status }: InstanceHeader): boolean => status === 'up';
+        const presume = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason, true);
+        yield* sweeping(row, yield* row.instances.ordering(), isUp, presume, Number.POSITIVE_INFINITY);
+      } else yield* this.#distrusting(row, reason, Number.POSITIVE_INFINITY);
+    }
+  }
+
+  /** Fills an empty table from a snapshot. `restoreInstance` must follow for each instance of a source. */
+  restore(sources: readonly StoredSource[]): void {
+    for (const source of sources) {
+      if (this.#rows.has(source.name)) throw new Error('The snapshot is damaged: a source is a duplicate.');
+      this.#rows.set(source.name, { source, instances: this.#noInstances(source) });
+    }
+  }
+
+  /** Lists the instance of a source in the catalog in which it belongs. */
+  restoreInstance(instance: InstanceHeader): void {
+    const { name, id, source = '', datacenter, distance } = instance.registration;
+    const row = this.#rows.get(source);
+    if (!row) throw new Error(`The snapshot is damaged: the source of '${name}/${id}' is missing.`);
+    const isRemote = row.source.distance !== undefined;
+    if (isRemote !== (distance !== undefined) || datacenter !== (isRemote ? source : undefined))
+      throw new Error(`The snapshot is damaged: '${name}/${id}' has another region than its source.`);
+    row.instances.include(instance);
+  }
+
+  #noInstances({ name, distance }: StoredSource): SourceInstances {
+    const { catalog, copies } = this.#host;
+    copies.delete(name);
+    return new SourceInstances(name, this.#host, distance === undefined ? catalog : copies.create(name));
+  }
+
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  *#opening({ name, kind, origin, holder, holderId, times, distance }: OpenSourceCommand): Sliced<SourceResult> {
+    const { counters } = this.#host;
+    const { leaseMs, entryIndex } = counters;
+    const before = this.#rows.get(name);
+    const isOther = before?.source.kind !== kind || before.source.origin !== origin;
+    const changesRemote = (before?.source.distance === undefined) !== (distance === undefined);
+    if (before) {
+      if ((isOther || changesRemote) && before.instances.size > 0) {
+        const cause = isOther ? 'other-origin' : 'other-remote';
+        return { type: 'source-refused', cause, source: this.#recordOf(before) };
+      }
+      const rival = activeHolder(before.source, leaseMs);
+      if (rival && rival.id !== holderId) return { type: 'source-opened', source: this.#recordOf(before) };
+      // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
+      if (
+        this.#isPartlyDistrusted(before) &&
+        !(yield* this.#distrusting(before, writeReason({ kind: 'source-not-renewed', source: name })))
+      )
+        return unfinished;
+    } else if (this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
+    const expiryId = before?.source.expiryId ?? counters.nextLeaseId++;
+    const leaseId = counters.nextLeaseId++;
+    const source: StoredSource = {
+      name,
+      kind,
+      origin,
+      times,
+      expiryId,
+      deadlinesIndex: entryIndex,
+      holder: { name: holder, id: holderId, leaseId, renewedAtMs: leaseMs },
+      syncedAtMs: before?.source.syncedAtMs ?? leaseMs,
+      syncedWallMs: before?.source.syncedWallMs ?? null,
+      trustedAtMs: before?.source.trustedAtMs ?? leaseMs,
+      isStale: before?.source.isStale ?? false,
+      ...(distance !== undefined && { distance }),
+    };
+    const row = {
+      // The position of one origin means nothing in another.
+      source: before && !isOther ? withProgress(source, before.source) : source,
+      instances: before && !changesRemote ? before.instances : this.#noInstances(source),
+    };
+    this.#rows.set(name, row);
+    if (distance !== undefined) {
+      const needsMove = ({ registration }: InstanceHeader): boolean => registration.distance !== distance;
+      if (!(yield* sweeping(row, row.instances.all(), needsMove, (copy) => row.instances.move(copy, distance))))
+        return unfinished;
+    }
+    return { type: 'source-opened', leaseId, source: this.#recordOf(row) };
+  }
+
+  *#changing(command: ChangeSourceCommand): Sliced<SourceResult> {
+    const row = this.#rows.get(command.name);
+    const holder = row?.source.holder;
+    if (!row || holder?.leaseId !== command.leaseId) return { type: 'source-refused', cause: 'lease-ended' };
+    const refused: RefusedItem[] = [];
+    const revisionBefore = this.#host.counters.revision;
+    // The puts come first, so that a service whose instances are replaced is never empty.
+    for (const put of command.puts) {
+      const item = row.instances.put(put, command, row.source.distance);
+      if (item) refused.push(item);
+      yield;
+    }
+    const refusedPuts = refused.length;
+    for (const key of command.removals) {
+      const item = row.instances.remove(key, command);
+      if (item) refused.push(item);
+      yield;
+    }
+    for (const key of command.doubts ?? []) {
+      const item = row.instances.doubt(key, command);
+      if (item) refused.push(item);
+      yield;
+    }
+    if (command.inSync && row.instances.hasPresumed) yield* this.#endingPresumptions(row);
+    const { leaseMs, wallMs, entryIndex, revision } = this.#host.counters;
+    // A holder that may not remove an instance would keep it `up` for ever, so it loses the source, which then ages.
+    if (refused.length > refusedPuts) {
+      row.source = { ...row.source, holder: null };
+      return { type: 'source-changed', revision, refused };
+    }
+    const synced = { deadlinesIndex: entryIndex, syncedAtMs: leaseMs, syncedWallMs: wallMs, trustedAtMs: leaseMs };
+    // A first copy of a region can take longer than `unknown_after`, and must not start again while it makes progress.
+    const { distance, isStale, syncedWallMs } = row.source;
+    const isCatchingUp = distance !== undefined && (isStale || syncedWallMs === null) && revision > revisionBefore;
+    const { position = row.source.position } = command;
+    const { omitted } = command.inSync ? command : row.source;
+    row.source = {
+      ...withProgress(row.source, { position, omitted }),
+      holder: command.close ? null : { ...holder, renewedAtMs: leaseMs },
+      ...(isCatchingUp && { deadlinesIndex: entryIndex, trustedAtMs: leaseMs }),
+      ...(command.inSync && { ...synced, isStale: false }),
+    };
+    return { type: 'source-changed', revision, refused };
+  }
+
+  /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
+  *#endingPresumptions(row: Row): Sliced<void> {
+    const reason = writeReason({ kind: 'source-silent-since-restart', source: row.source.name });
+    const isPresumed = ({ presumed }: InstanceHeader): boolean => presumed !== undefined;
+    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
+    yield* sweeping(row, yield* row.instances.ordering(), isPresumed, doubt);
+  }
+
+  *#deleting(command: DeleteSourceCommand): Sliced<SourceResult> {
+    const { name, actor } = command;
+    const row = this.#rows.get(name);
+    if (!row) return { type: 'source-refused', cause: 'missing' };
+    if (activeHolder(row.source, this.#host.counters.leaseMs))
+      return { type: 'source-refused', cause: 'held', source: this.#recordOf(row) };
+    const outside = yield* this.#findingOutside(command);
+    if (outside) return outside;
+    const removed = row.source.sizeAtDeletion ?? row.instances.size;
+    row.source = { ...row.source, sizeAtDeletion: removed };
+    const reason = writeReason({ kind: 'source-deleted', source: name });
+    const isGone = yield* this.#removing(row, 'deregistered', actor, reason);
+    return isGone ? { type: 'source-deleted', removed } : unfinished;
+  }
+
+  /** A holder sets the times after which all instances expire, so opening a source needs the same rights as deleting it. */
+  *#findingOutside({ name, environments }: OpenSourceCommand | DeleteSourceCommand): Sliced<SourceResult | null> {
+    if (!environments) return null;
+    let count = 0;
+    for (const { registration } of this.#rows.get(name)?.instances.all() ?? []) {
+      const crossing = crossingOf(environments, registration);
+      const instance = { name: registration.name, id: registration.id };
+      if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
+      if (++count % instancesPerPause === 0) yield;
+    }
+    return null;
+  }
+
+  /**
+   * Ends the holder's lease, so that it must compare all instances again, and makes the instances `unknown`.
+   * @returns whether it has reached all instances
+   */
+  *#distrusting(row: Row, reason: string | undefined, limit?: number): Sliced<boolean> {
+    const deadlinesIndex = this.#host.counters.entryIndex;
+    row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
+    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
+    return yield* sweeping(row, yield* row.instances.ordering(), isTakenAsUp, doubt, limit);
+  }
+
+  /** Whether the copies of a source have begun to become `unknown`, and some of them are still `up` or presumed. */
+  #isPartlyDistrusted({ source: { name, trustedAtMs }, instances }: Row): boolean {
+    return trustedAtMs === null && (instances.hasPresumed || (this.#host.copies.of(name)?.counts().up ?? 0) > 0);
+  }
+
+  /** @returns whether the source is gone */
+  *#removing(row: Row, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): Sliced<boolean> {
+    // A holder that returns after a part was removed must compare all instances again.
+    row.source = { ...row.source, deadlinesIndex: this.#host.counters.entryIndex, holder: null };
+    const drop = (instance: InstanceHeader): void => row.instances.drop(instance, type, actor, reason);
+    if (!(yield* sweeping(row, row.instances.all(), () => true, drop))) return false;
+    this.#rows.delete(row.source.name);
+    this.#host.copies.delete(row.source.name);
+    return true;
+  }
+
+  #recordOf({ source, instances }: Row): SourceRecord {
+    return recordOfSource(source, instances.size, this.#host.counters.leaseMs);
+  }
+}
+
+/**
+ * Changes the instances of a source that need it, in the order of `instances`. It skips those of other owners.
+ * @returns `false` if more than `limit` instances needed the change, so that some of them are left
+ */
+function* sweeping(
+  { source }: Row,
+  instances: Iterable<InstanceHeader>,
+  needsChange: (instance: InstanceHeader) => boolean,
+  change: (instance: InstanceHeader) => void,
+  limit = source.distance === undefined ? Number.POSITIVE_INFINITY : maxCopiesPerEntry,
+): Sliced<boolean> {
+  let [changed, skipped] = [0, 0];
+  for (const instance of instances) {
+    if (instance.registration.source === source.name && needsChange(instance)) {
+      if (changed++ === limit) return false;
+      change(instance);
+      yield;
+    } else if (++skipped % instancesPerPause === 0) yield;
+  }
+  return true;
+}
+
+export type ReadonlySourceTable = Pick<SourceTable, 'size' | 'records' | 'record' | 'isHeldWith' | 'dueAt'>;

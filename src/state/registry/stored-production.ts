@@ -1,0 +1,43 @@
+/**
+ * Release 0.5.0 stored an instance with `prod` in Consul's `Meta` without an environment. A client in production prefers
+ * the instances that name production, so the first one that moved there alone would get all its calls. Therefore they all
+ * move in the entry that raises the feature level.
+ */
+
+import { environmentIn } from '../../shared/model/consul/meta.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import type { Registration } from '../../shared/model/records.ts';
+import { sealed } from '../../shared/model/validation/validation.ts';
+import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import type { Row } from './catalog/rows.ts';
+import { storedProductionLevel } from './levels.ts';
+
+/** The instances of a source have no keys of Consul. They stay as they are, because only their source may change them. */
+function awaitsProduction({ registration }: Row): boolean {
+  if (!registration.consulKeys || registration.metadata.environment !== undefined) return false;
+  return environmentIn(registration.parse().compat?.consul.meta) === 'production';
+}
+
+/** Returns the registration with which a listed instance moves to production, or `undefined` if the instance stays. */
+export function movedToProduction(row: Row): Registration | undefined {
+  if (!awaitsProduction(row)) return undefined;
+  const registration = row.registration.parse();
+  try {
+    return sealed({ ...registration, metadata: { ...registration.metadata, environment: 'production' } });
+  } catch (error) {
+    // The record has no room for the field.
+    if (error instanceof RegistryError) return undefined;
+    throw error;
+  }
+}
+
+/** Keeps a registration with `prod` among the stored instances of its service, until the level moves them all. */
+export function keptWithStored(registration: Registration, catalog: ReadonlyCatalog, level: number): Registration {
+  if (level >= storedProductionLevel) return registration;
+  const service = catalog.service(registration.name);
+  const { environment, ...metadata } = registration.metadata;
+  const isShort = registration.compat?.consul.meta.environment?.trim().toLowerCase() === 'prod';
+  if (!service || !isShort || environment !== 'production' || service.sizeIn(environment) > 0) return registration;
+  for (const row of service.headers()) if (awaitsProduction(row)) return sealed({ ...registration, metadata });
+  return registration;
+}

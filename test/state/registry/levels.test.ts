@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest';
+import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
+import type { Command } from '../../../src/shared/model/machine.ts';
+import { fields, levelOfCheckField } from '../../../src/shared/model/stored/fields.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
+import { latestLevel, levelOf } from '../../../src/state/registry/levels.ts';
+import { optionalSamples, plainSample } from '../../fields/samples.ts';
+
+/**
+ * What each feature level stores. Never change a level that is released: members of that release would stop at the new
+ * command or field. Add a level to `featureLevels` in `src/state/registry/levels.ts`, and a row here.
+ */
+const contents: Readonly<Record<number, string>> = {
+  4: `register heartbeats deregister expire open-term advance-clock raise-level .name .id .version .interfaces .metadata .ttl
+      .status .last_heartbeat .registered_at .revision .lease_id`,
+  5: 'set-maintenance .draining .weight',
+  6: '',
+  7: 'create-token delete-token note-token-use',
+  8: `set-check report-checks .permanent .checks .origin .compat check.id check.type check.target check.interval check.timeout
+      check.method check.headers check.body check.tls check.tls_skip_verify check.tls_server_name check.remove_after`,
+  9: 'note-cluster record-audit transact-keys claim-lock release-claim revoke-lock create-session destroy-session resign open-source change-source delete-source .source .datacenter .distance .reported .maintenance .warning .candidate .confirms_handover .leader .leader_token check.disable_redirects check.failures_before_critical check.failures_before_warning check.success_before_passing',
+  10: 'set-node-maintenance .presumed',
+  11: 'update-token invite-nodes revoke-node-invitation enrol-node',
+  12: 'expect',
+  13: 'align-rosters .consul_name',
+  14: '',
+};
+
+test('every command and field has the feature level that introduced it (src/state/registry/levels.ts)', () => {
+  const declared = [
+    ...commandTypes.map((type) => [type, rowOf(type).level]),
+    ...Object.entries(fields).map(([name, { level }]) => [`.${name}`, level]),
+    ...Object.entries(levelOfCheckField).map(([name, level]) => [`check.${name}`, level]),
+  ];
+  const known = Object.entries(contents).flatMap(([level, names]) =>
+    (names.match(/\S+/g) ?? []).map((name) => [name, Number(level)]),
+  );
+  const advice = 'A new command or field needs a level that is not released yet, and an entry in this test';
+  expect(Object.fromEntries(declared), advice).toEqual(Object.fromEntries(known));
+  expect(latestLevel, 'featureLevels must have the same levels as this test').toBe(
+    Number(Object.keys(contents).at(-1)),
+  );
+});
+
+test('a registration needs the level of its newest field, and none for a field with its default', () => {
+  const levelFor = (body: object) => {
+    const registration = parseRegistration(body, defaultTtlPolicy, () => 'unused');
+    return levelOf({ type: 'register', registration, validateDependencies: false });
+  };
+  expect(levelFor({ ...plainSample, permanent: false, checks: [] })).toBe(4);
+  expect(levelFor({ ...plainSample, checks: [{ type: 'ttl' }] })).toBe(8);
+  for (const [field, body] of optionalSamples) {
+    expect(levelFor(body), field).toBeGreaterThanOrEqual(fields[field as keyof typeof fields].level);
+  }
+});
+
+test.each(['read_keys', 'write_keys', 'sources'])('a token needs level 9 only if its list %s has an entry', (right) => {
+  const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
+  expect(levelOf({ ...token, [right]: [''] })).toBe(9);
+  expect(levelOf({ ...token, [right]: [] })).toBe(7);
+});
+
+// A member of an earlier release would skip the field, and let the token read everything.
+test.each<Command>([
+  { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null },
+  { type: 'update-token', name: 'a', hash: 'b', write: [], admin: false, updates: 0 },
+  { type: 'invite-nodes', nodes: '*', hash: 'b', write: [], admin: false, validMs: 1, uses: 1, secrets: [] },
+])('$type needs level 14 only with read_services', (command) => {
+  expect(levelOf(command)).toBeLessThanOrEqual(11);
+  expect(levelOf({ ...command, read_services: ['billing'] } as Command)).toBe(14);
+});

@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest';
+import { parseService } from '../../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../../src/shared/consul/mapping.ts';
+import type { Registration } from '../../../src/shared/model/records.ts';
+import { storedProductionLevel } from '../../../src/state/registry/levels.ts';
+import { keptWithStored } from '../../../src/state/registry/stored-production.ts';
+import { Incidents } from '../../harness/incidents.ts';
+import { hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
+
+function sent(name: string, id: string, environment: string): Registration {
+  const { body, compat } = toRegistration(
+    parseService({ Name: name, ID: id, Port: 80, Meta: { environment } }, '', 'h1'),
+  );
+  return { ...registration(name, id, body.metadata), permanent: true, compat };
+}
+
+/** Has what 0.5.0 stored for these values of `Meta.environment`, which is no environment. */
+function upgrading() {
+  const machine = new Incidents({}, undefined, 12);
+  const stored = { db: ['prod', 'prod', ' PROD'], shop: ['blue'], mail: ['qa'] };
+  for (const [name, values] of Object.entries(stored)) {
+    for (const [at, value] of values.entries()) {
+      const old = { ...sent(name, `${name}${at}`, value), metadata: {} };
+      machine.apply({ type: 'register', registration: old, validateDependencies: false });
+    }
+  }
+  machine.start('web');
+  const raise = (featureLevel: number) => machine.apply({ type: 'raise-level', featureLevel }).events;
+  return { machine, raise };
+}
+
+test('the stored instances with prod move in one entry, keep their leases, and raise no alarm', async () => {
+  const { machine, raise } = upgrading();
+  const leases = () => Array.from(machine.state.catalog.all(), ({ leaseId }) => leaseId);
+  const before = leases();
+  expect(raise(storedProductionLevel - 1)).toEqual([]);
+  const moved = raise(storedProductionLevel).map(({ type, instance: { registration } }) => [
+    type,
+    registration.id,
+    registration.metadata,
+  ]);
+  expect(moved).toEqual(['db0', 'db1', 'db2'].map((id) => ['updated', id, { environment: 'production' }]));
+  expect(leases()).toEqual(before);
+  expect((await machine.why('db')).verdict).toMatchObject({ state: 'up', serving: 3, environment: 'production' });
+  expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
+  expect(raise(storedProductionLevel)).toEqual([]);
+});
+
+test('until then, only a registration with prod beside such instances stays without an environment', () => {
+  const { machine } = upgrading();
+  const environmentOf = (given: Registration, level = 12) =>
+    keptWithStored(given, machine.state.catalog, level).metadata.environment;
+  expect(environmentOf(sent('db', 'db0', 'prod'))).toBeUndefined();
+  expect(environmentOf(sent('db', 'db9', 'Prod'))).toBeUndefined();
+  for (const given of [sent('db', 'db0', 'production'), sent('new', 'a', 'prod'), sent('shop', 'a', 'prod')])
+    expect(environmentOf(given)).toBe('production');
+  expect(environmentOf(sent('db', 'db0', 'prod'), storedProductionLevel)).toBe('production');
+  // Under 0.6.0, the move can have begun already.
+  machine.start('db/moved', { environment: 'production' });
+  expect(environmentOf(sent('db', 'db0', 'prod'), 13)).toBe('production');
+});
