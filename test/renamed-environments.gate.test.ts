@@ -5,17 +5,20 @@ import { describe } from 'vitest';
 import { isLongRun } from './long-run.ts';
 
 const files = {
-  development: ['test/views/reach-of-clients.gate.test.ts', 'test/views/why/leaders.gate.test.ts'],
+  development: [
+    'test/projections/views/reach-of-clients.gate.test.ts',
+    'test/projections/views/why/leaders.gate.test.ts',
+  ],
   // Most tests use staging as their second environment.
   staging: [
     'test/api/selector/leader-of-production.gate.test.ts',
     'test/state/registry/locks/elections.test.ts',
     'test/shared/model/drains/guard.gate.test.ts',
     'test/state/registry/drains/instance-drains.gate.test.ts',
-    'test/views/environments.gate.test.ts',
-    'test/views/verdict/states.gate.test.ts',
-    'test/views/verdict/facts.gate.test.ts',
-    'test/views/why/leaders.gate.test.ts',
+    'test/projections/views/environments.gate.test.ts',
+    'test/projections/views/verdict/states.gate.test.ts',
+    'test/projections/views/verdict/facts.gate.test.ts',
+    'test/projections/views/why/leaders.gate.test.ts',
     ...(isLongRun ? ['test/member/service/guarded-drains.gate.test.ts'] : []),
   ],
 };

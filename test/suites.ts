@@ -13,7 +13,7 @@ export const isolated: readonly string[] = [
   'test/api/admission/stuck-clients.gate.test.ts',
   'test/client/grpc/grpc-lookup.gate.test.ts',
   'test/config/owner-races.gate.test.ts',
-  'test/history/call-report-store.gate.test.ts',
+  'test/projections/history/call-report-store.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
   'test/shared/probes/probe-process.gate.test.ts',
   'test/consensus/storage/disk-files.gate.test.ts',
@@ -33,12 +33,12 @@ export const background: readonly string[] = [
   'test/state/registry/determinism.gate.test.ts',
   'test/state/registry/key-store.gate.test.ts',
   'test/state/registry/whole-state.gate.test.ts',
-  'test/roster/days.gate.test.ts',
-  'test/roster/flood.gate.test.ts',
+  'test/projections/roster/days.gate.test.ts',
+  'test/projections/roster/flood.gate.test.ts',
   'test/simulation/fleet/seeds.gate.test.ts',
   'test/simulation/fleet/stories.gate.test.ts',
   'test/simulation/simulation.gate.test.ts',
-  'test/views/verdict/histories.gate.test.ts',
+  'test/projections/views/verdict/histories.gate.test.ts',
 ];
 
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */

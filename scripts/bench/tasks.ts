@@ -1,7 +1,7 @@
 /** Measures the search by task, without a network: `npm run tool -- bench:tasks [FILE]`. A file has the form of the default one. */
 import { readFileSync } from 'node:fs';
+import { TaskIndex } from '../../src/projections/views/task-index.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
-import { TaskIndex } from '../../src/views/task-index.ts';
 import { MachineDriver } from '../../test/harness/machine-driver.ts';
 import { median } from './percentiles.ts';
 
@@ -13,7 +13,9 @@ interface Labelled {
 const manyServices = 5_000;
 const rounds = 9;
 
-const { services, tasks }: Labelled = JSON.parse(readFileSync(process.argv[2] ?? 'test/views/tasks.json', 'utf8'));
+const { services, tasks }: Labelled = JSON.parse(
+  readFileSync(process.argv[2] ?? 'test/projections/views/tasks.json', 'utf8'),
+);
 const machine = new MachineDriver();
 const { catalog } = machine.state;
 const index = new TaskIndex(Number.POSITIVE_INFINITY);

@@ -1,10 +1,10 @@
 import { initialMembership, memberIds } from '../consensus/raft/membership.ts';
 import { isDamage } from '../consensus/storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../consensus/storage/storage.ts';
-import type { History } from '../history/history.ts';
-import { isLocalEvent } from '../history/local-events.ts';
-import type { ProjectedState } from '../roster/projected-state.ts';
-import { lapseMs } from '../roster/roster.ts';
+import type { History } from '../projections/history/history.ts';
+import { isLocalEvent } from '../projections/history/local-events.ts';
+import type { ProjectedState } from '../projections/roster/projected-state.ts';
+import { lapseMs } from '../projections/roster/roster.ts';
 import type { Random } from '../shared/base/clock.ts';
 import type { ReportGuard } from '../shared/base/report-guard.ts';
 import { Scheduler } from '../shared/base/runtime/scheduler.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
-import type { ProjectedState } from '../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
 import type { RegistryCapture, SectionName } from '../../src/state/registry/snapshot.ts';
 import { PoolBlocks } from '../garbage.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, stateOf } from '../harness/machine-driver.ts';

@@ -1,6 +1,8 @@
-import { EventHistory } from '../../src/history/event-history.ts';
-import { PastChanges } from '../../src/history/past-changes.ts';
-import { Rosters } from '../../src/roster/rosters.ts';
+import { EventHistory } from '../../src/projections/history/event-history.ts';
+import { PastChanges } from '../../src/projections/history/past-changes.ts';
+import { Rosters } from '../../src/projections/roster/rosters.ts';
+import { makingOverview } from '../../src/projections/views/overview-maker.ts';
+import { searching } from '../../src/projections/views/search.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../src/shared/model/dependencies.ts';
@@ -64,8 +66,6 @@ import {
   updated,
 } from '../../src/shared/model/validation/validation.ts';
 import { Catalog } from '../../src/state/registry/catalog/catalog.ts';
-import { makingOverview } from '../../src/views/overview-maker.ts';
-import { searching } from '../../src/views/search.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { graphOf, meetsConditions, summariesOf } from '../state/registry/graph-of.ts';
 

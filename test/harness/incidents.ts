@@ -1,6 +1,7 @@
-import type { EventArchive } from '../../src/history/archive/event-archive.ts';
-import { History, type HistoryLimits } from '../../src/history/history.ts';
-import { RefusalRecord } from '../../src/history/refusal-record.ts';
+import type { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
+import { History, type HistoryLimits } from '../../src/projections/history/history.ts';
+import { RefusalRecord } from '../../src/projections/history/refusal-record.ts';
+import { explain } from '../../src/projections/views/why/index.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
@@ -8,7 +9,6 @@ import type { CheckStatus } from '../../src/shared/model/checks/checks.ts';
 import type { ApplyOutcome, Instance } from '../../src/shared/model/machine.ts';
 import type { Metadata, Registration } from '../../src/shared/model/records.ts';
 import { latestLevel } from '../../src/state/registry/levels.ts';
-import { explain } from '../../src/views/why/index.ts';
 import { MachineDriver, registration } from './machine-driver.ts';
 
 interface StartOptions extends Metadata {

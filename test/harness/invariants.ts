@@ -1,5 +1,5 @@
-import { brokenRosterInvariants } from '../../src/roster/invariants.ts';
-import type { ProjectedState } from '../../src/roster/projected-state.ts';
+import { brokenRosterInvariants } from '../../src/projections/roster/invariants.ts';
+import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
 import { ReportGuard } from '../../src/shared/base/report-guard.ts';
 import { brokenInvariants } from '../../src/state/registry/invariants.ts';
 import { RegistryState } from '../../src/state/registry/registry-state.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { emptyState, type ProjectedState, restoringState } from '../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/shared/model/machine.ts';
 import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/shared/model/records.ts';

@@ -1,4 +1,4 @@
-import { emptyState } from '../../src/roster/projected-state.ts';
+import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import type { Command, CommandResult, Instance } from '../../src/shared/model/machine.ts';
 import { encodeCommand } from '../../src/state/registry/commands.ts';
 import { instancesOf } from '../state/registry/instances.ts';

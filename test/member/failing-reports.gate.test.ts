@@ -2,16 +2,16 @@
 
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { CallReportStore } from '../../src/history/call-report-store.ts';
-import { History } from '../../src/history/history.ts';
 import { restoreInto } from '../../src/member/backup/backup-files.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { ClientShares } from '../../src/member/service/client-shares.ts';
 import { Watch } from '../../src/member/service/watch.ts';
 import { AdviceLog } from '../../src/member/status/advice-log.ts';
 import { ReplacementDetector } from '../../src/member/status/replacement-detector.ts';
-import { RosterTable } from '../../src/roster/roster-table.ts';
-import { Rosters } from '../../src/roster/rosters.ts';
+import { CallReportStore } from '../../src/projections/history/call-report-store.ts';
+import { History } from '../../src/projections/history/history.ts';
+import { RosterTable } from '../../src/projections/roster/roster-table.ts';
+import { Rosters } from '../../src/projections/roster/rosters.ts';
 import { Journal } from '../../src/state/registry/journal/journal.ts';
 import { Tombstones } from '../../src/state/registry/memories.ts';
 import { tolerateGuardedErrors } from '../harness/invariants.ts';

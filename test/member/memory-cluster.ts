@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/consensus/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
-import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { Member } from '../../src/member/member.ts';
+import type { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
 import type { Clock } from '../../src/shared/base/clock.ts';
 import { systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
 import type { Probes } from '../../src/shared/model/checks/probes.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { History } from '../../src/history/history.ts';
 import { recallHistory } from '../../src/member/start-up.ts';
+import { History } from '../../src/projections/history/history.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';

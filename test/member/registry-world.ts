@@ -1,5 +1,4 @@
 import type { ForwardedCommand } from '../../src/consensus/transport/transport.ts';
-import { History } from '../../src/history/history.ts';
 import { withOrigin } from '../../src/member/checks/check-origin.ts';
 import type { MemberContext } from '../../src/member/context/member-context.ts';
 import { PendingCalls } from '../../src/member/log/pending-calls.ts';
@@ -7,6 +6,7 @@ import { Quotas } from '../../src/member/log/quotas.ts';
 import type { ReplicatedLog } from '../../src/member/log/replicated-log.ts';
 import { LocalRegistry } from '../../src/member/service/local-registry.ts';
 import { WatchHub } from '../../src/member/service/watch-hub.ts';
+import { History } from '../../src/projections/history/history.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import { type ClientCommand, decodeClientCommand } from '../../src/state/registry/commands.ts';

@@ -7,7 +7,7 @@ import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts
 import type { MemberFacilities } from '../../src/member/context/facilities.ts';
 import type { MemberContext, Reports } from '../../src/member/context/member-context.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
-import { emptyState } from '../../src/roster/projected-state.ts';
+import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import { ReportGuard } from '../../src/shared/base/report-guard.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';

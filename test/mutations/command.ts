@@ -21,7 +21,7 @@ has to catch it, a few tests or the simulator. A bug that survives is a hole in 
 Examples
   npm run tool -- mutations --only 13                       what holds against commit beyond verified prefix
   npm run tool -- mutations --only "commits more" --jobs 2
-  npm run tool -- mutations --only src/history/             the bugs in one folder
+  npm run tool -- mutations --only src/projections/history/             the bugs in one folder
   npm run tool -- mutations -o markdown > table.md          all results as a table
 
 Each bug is a text to replace in one file, in test/mutations/lists/. When that file is rewritten, its bugs have to be written

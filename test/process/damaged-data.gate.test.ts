@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../src/member/backup/backup-files.ts';
-import { restoringState } from '../../src/roster/projected-state.ts';
+import { restoringState } from '../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { latestLevel } from '../../src/state/registry/levels.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { backUpDirectory, saveBackup } from '../../src/member/backup/backup-files.ts';
-import { restoringState } from '../../src/roster/projected-state.ts';
+import { restoringState } from '../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { instancesIn } from '../harness/machine-driver.ts';

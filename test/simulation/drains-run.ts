@@ -5,7 +5,7 @@
  */
 
 import type { Member } from '../../src/member/member.ts';
-import { emptyState } from '../../src/roster/projected-state.ts';
+import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import type { ServedOptions } from '../../src/shared/model/service.ts';

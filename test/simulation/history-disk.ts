@@ -1,6 +1,6 @@
 import { pino } from 'pino';
-import type { Database } from '../../src/history/archive/archive-pages.ts';
-import { EventArchive } from '../../src/history/archive/event-archive.ts';
+import type { Database } from '../../src/projections/history/archive/archive-pages.ts';
+import { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
 import { never, type SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
 

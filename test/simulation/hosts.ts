@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { DurableStorage } from '../../src/consensus/storage/durable-storage.ts';
-import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/backup/backup-files.ts';
 import { Member } from '../../src/member/member.ts';
+import type { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
 import { Backlog } from '../../src/shared/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import type { Probes } from '../../src/shared/model/checks/probes.ts';

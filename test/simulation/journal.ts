@@ -1,5 +1,5 @@
 import type { Entry } from '../../src/consensus/raft/types.ts';
-import { emptyState } from '../../src/roster/projected-state.ts';
+import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import { decodeCommand } from '../../src/state/registry/commands.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';

@@ -8,10 +8,10 @@
  */
 
 import type { Entry } from '../../src/consensus/raft/types.ts';
-import type { EventArchive } from '../../src/history/archive/event-archive.ts';
-import { isOmitted } from '../../src/history/omitted-events.ts';
 import type { Member } from '../../src/member/member.ts';
-import { emptyState } from '../../src/roster/projected-state.ts';
+import type { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
+import { isOmitted } from '../../src/projections/history/omitted-events.ts';
+import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import type { RegistryEvent } from '../../src/shared/model/machine.ts';
 import { HistoryDisk } from './history-disk.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { toChangeEvent } from '../../src/history/watching.ts';
+import { toChangeEvent } from '../../src/projections/history/watching.ts';
 import type { Command } from '../../src/shared/model/machine.ts';
 import type { Registration, WatchEvent } from '../../src/shared/model/records.ts';
 import { toRecord } from '../../src/state/registry/catalog/views.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { filesBelow, read } from './imports.ts';
 
-const folders = ['cli', 'ui', 'views'];
+const folders = ['cli', 'ui', 'projections/views'];
 
 /** An expression whose value is a message or a reason. */
 const text = String.raw`(?:\b(?:message|reason|advice)|\berrorText\(\w+\))`;

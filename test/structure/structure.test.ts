@@ -23,7 +23,7 @@ function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
 }
 
 test('no report decides from the status of an instance whether it is up', () => {
-  const reports = modules.filter((file) => /^(views|api\/mcp)\//.test(file));
+  const reports = modules.filter((file) => /^(projections\/views|api\/mcp)\//.test(file));
   expect(reports.filter((file) => /\.status [!=]== 'up'|=> status [!=]== 'up'/.test(read(`src/${file}`)))).toEqual([]);
 });
 
@@ -45,7 +45,7 @@ describe('the folders of src', () => {
   });
 
   test('the state machine and its views import no package that does I/O', () => {
-    const pure = /^(shared\/(model|consul|search)|state(?!\/migration)|roster|history(?!\/archive)|views)\//;
+    const pure = /^(shared\/(model|consul|search)|state(?!\/migration)|projections(?!\/history\/archive))\//;
     const harmless = ['node:crypto', 'node:v8', 'minisearch', 'porter2', 'semver', 'zod'];
     const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
     expect(others.map(shown)).toEqual([]);

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { Storage } from '../../consensus/storage/storage.ts';
 import type { PeerMessage, Transport } from '../../consensus/transport/transport.ts';
-import type { EventArchive } from '../../history/archive/event-archive.ts';
+import type { EventArchive } from '../../projections/history/archive/event-archive.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import type { Probes } from '../../shared/model/checks/probes.ts';

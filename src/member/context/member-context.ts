@@ -1,6 +1,6 @@
 import type { NodeId, RaftCore, RaftStanding } from '../../consensus/raft/types.ts';
 import type { PeerMessage } from '../../consensus/transport/transport.ts';
-import type { ProjectedState } from '../../roster/projected-state.ts';
+import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import type { Command } from '../../shared/model/machine.ts';

@@ -1,7 +1,7 @@
 /** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
 
-import { maxExpectedPlaces } from '../../roster/next.ts';
-import type { ProjectedState } from '../../roster/projected-state.ts';
+import { maxExpectedPlaces } from '../../projections/roster/next.ts';
+import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import { nearestName } from '../../shared/base/text/nearest-name.ts';
 import { coversEnvironment } from '../../shared/model/access/environments.ts';
 import { outsideNode } from '../../shared/model/access/node-limits.ts';

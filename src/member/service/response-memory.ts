@@ -1,6 +1,6 @@
+import { maxDetailedProblems } from '../../projections/views/overview-maker.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import type { Overview } from '../../shared/model/overview.ts';
-import { maxDetailedProblems } from '../../views/overview-maker.ts';
 
 /** The memory that a search needs for each service: two references, which it keeps between its slices. */
 export const bytesPerSearchedService = 16;

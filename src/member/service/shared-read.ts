@@ -1,4 +1,4 @@
-import type { ProjectedState } from '../../roster/projected-state.ts';
+import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { Sliced } from '../../shared/base/slices.ts';

@@ -1,5 +1,5 @@
-import type { History, NextEvents } from '../../history/history.ts';
-import { concerns, type Topic, topicsFor } from '../../history/watching.ts';
+import type { History, NextEvents } from '../../projections/history/history.ts';
+import { concerns, type Topic, topicsFor } from '../../projections/history/watching.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import type { RegistryEvent } from '../../shared/model/machine.ts';
 import { compile } from '../../shared/model/queries/filters.ts';

@@ -1,8 +1,8 @@
-import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
-import type { NextEvents } from '../../history/history.ts';
-import { statusGroupAt } from '../../history/status-groups.ts';
-import { visibleSideOf } from '../../history/visible-side.ts';
-import { toChangeEvent } from '../../history/watching.ts';
+import { ClusterEventCursor } from '../../projections/history/cluster-event-reads.ts';
+import type { NextEvents } from '../../projections/history/history.ts';
+import { statusGroupAt } from '../../projections/history/status-groups.ts';
+import { visibleSideOf } from '../../projections/history/visible-side.ts';
+import { toChangeEvent } from '../../projections/history/watching.ts';
 import { andThen } from '../../shared/base/eventually.ts';
 import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';

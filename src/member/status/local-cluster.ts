@@ -1,8 +1,8 @@
 import { isMember, memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
-import type { CallReportStore } from '../../history/call-report-store.ts';
-import type { RefusalRecord } from '../../history/refusal-record.ts';
+import type { CallReportStore } from '../../projections/history/call-report-store.ts';
+import type { RefusalRecord } from '../../projections/history/refusal-record.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';

@@ -1,5 +1,5 @@
 /**
- * The verdict says whether a service is up in an environment (docs/why.md). Members reach it in `views/verdict`, and
+ * The verdict says whether a service is up in an environment (docs/why.md). Members reach it in `projections/views/verdict`, and
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 

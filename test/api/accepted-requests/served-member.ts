@@ -8,7 +8,7 @@ import { readOptions } from '../../../src/config/options.ts';
 import { type MemoryFiles, memoryStorage } from '../../../src/consensus/storage/memory-files.ts';
 import { MemoryNetwork } from '../../../src/consensus/transport/memory-transport.ts';
 import { Member } from '../../../src/member/member.ts';
-import type { ProjectedState } from '../../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { systemRandom } from '../../../src/shared/base/runtime/system-facilities.ts';
 import type { Probes } from '../../../src/shared/model/checks/probes.ts';

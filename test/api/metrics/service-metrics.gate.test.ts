@@ -3,13 +3,13 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
+import { findingServiceStates } from '../../../src/projections/views/verdict/service-states.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { inOneGo, type Sliced } from '../../../src/shared/base/slices.ts';
 import { agentService, nodeKey } from '../../../src/shared/model/nodes/nodes.ts';
-import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
 import { MemoryCluster } from '../../member/memory-cluster.ts';
-import { World } from '../../views/verdict/world.ts';
+import { World } from '../../projections/views/verdict/world.ts';
 import { startInFront } from '../servers.ts';
 
 const cleanups: (() => Promise<unknown>)[] = [];

@@ -8,7 +8,7 @@ import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file
 import { encodeBackup } from '../../../src/member/backup/backup.ts';
 import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-room.ts';
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import { encodeCapture } from '../../../src/state/registry/snapshot.ts';

@@ -1,7 +1,7 @@
 import type { RaftStatus } from '../../../src/consensus/raft/types.ts';
 import { LeaseKeeper } from '../../../src/member/leases/lease-keeper.ts';
 import { ServedTime } from '../../../src/member/leases/served-time.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import type { Command, Stamp } from '../../../src/shared/model/machine.ts';
 import type { Metadata, Ttl } from '../../../src/shared/model/records.ts';

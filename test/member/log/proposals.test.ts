@@ -3,7 +3,7 @@ import type { Entry, ProposalRefusal, Role } from '../../../src/consensus/raft/t
 import type { ForwardedCommand } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';

@@ -5,7 +5,7 @@ import { Raft } from '../../../src/consensus/raft/raft.ts';
 import { memoryStorage } from '../../../src/consensus/storage/memory-files.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/consensus/transport/transport.ts';
 import { SnapshotKeeper } from '../../../src/member/log/snapshot-keeper.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { from, testConfig } from '../../consensus/raft/harness/fixtures.ts';
 import { captureOf, MachineDriver } from '../../harness/machine-driver.ts';

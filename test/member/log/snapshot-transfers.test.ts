@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { checksum } from '../../../src/consensus/log-encoding/checksum.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';

@@ -8,7 +8,7 @@ import type { RaftStatus } from '../../../src/consensus/raft/types.ts';
 import { restoreBackup } from '../../../src/member/backup/backup-files.ts';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { StoredState } from '../../../src/member/log/stored-state.ts';
-import type { ProjectedState } from '../../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { nextStep } from '../../../src/shared/model/advice/next-step.ts';
 import { serveDns } from '../../api/dns/dns-member.ts';
 import { envoyNode, grpcInstance, serveXds } from '../../api/xds/xds-client.ts';

@@ -1,12 +1,12 @@
 import { createHook } from 'node:async_hooks';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { History } from '../../../src/history/history.ts';
+import { History } from '../../../src/projections/history/history.ts';
+import { Verdicts } from '../../../src/projections/views/verdict/index.ts';
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import { objectCache } from '../../../src/state/registry/catalog/object-cache.ts';
 import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/state/registry/founding-numbers.ts';
-import { Verdicts } from '../../../src/views/verdict/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { instancesOf } from '../../state/registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { History } from '../../../src/history/history.ts';
 import { Watch } from '../../../src/member/service/watch.ts';
 import { WatchHub } from '../../../src/member/service/watch-hub.ts';
+import { History } from '../../../src/projections/history/history.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';

@@ -7,7 +7,7 @@ export const acceptedRequestMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A roster miscounts an instance that stops standing for a node',
-    file: 'src/roster/rosters.ts',
+    file: 'src/projections/roster/rosters.ts',
     search: 'if (standsForNodes(service)) return void this.#boot(',
     replacement:
       "if (standsForNodes(service) && typeof event.instance.registration.metadata.manifest_node === 'string') return void this.#boot(",
@@ -16,7 +16,7 @@ export const acceptedRequestMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A roster keeps the whole node name of a departed instance',
-    file: 'src/roster/footprint.ts',
+    file: 'src/projections/roster/footprint.ts',
     search: 'text.slice(0, maxTextCharacters)',
     replacement: 'text',
     caughtBy,
@@ -24,7 +24,7 @@ export const acceptedRequestMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A roster keeps the whole site of a departed instance',
-    file: 'src/roster/footprint.ts',
+    file: 'src/projections/roster/footprint.ts',
     search: 'site.length > maxSiteCharacters',
     replacement: 'false',
     caughtBy,

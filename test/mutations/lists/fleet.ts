@@ -8,7 +8,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A fleet reads as up while a bad release has taken most instances of a service',
-    file: 'src/roster/roster.ts',
+    file: 'src/projections/roster/roster.ts',
     search: 'serving * 2 < usual',
     replacement: 'usual < 0',
     caughtBy: [stories],
@@ -16,7 +16,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A fleet gets no alert for a total outage while one instance is in maintenance',
-    file: 'src/views/verdict/states.ts',
+    file: 'src/projections/views/verdict/states.ts',
     search: 'if (shortage.failures.length + shortage.spare.length > 0)',
     replacement:
       "if (tally.draining > 0) return { state: 'draining' };\n  if (shortage.failures.length + shortage.spare.length > 0)",
@@ -25,7 +25,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A fleet reads as partly down during a healthy scale-out',
-    file: 'src/roster/next.ts',
+    file: 'src/projections/roster/next.ts',
     search: "else if (seen.fate === 'starting') roster.starters.set({ of: seen });",
     replacement: "else if (seen.fate === 'starting') roster.open({ of: seen, kind: 'failure', sinceMs: seen.atMs });",
     caughtBy: [stories],
@@ -33,7 +33,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A fleet is partly down, and the explanation ignores the failures that the verdict counts',
-    file: 'src/views/why/outages.ts',
+    file: 'src/projections/views/why/outages.ts',
     search: '  if (open.length > 0) return describePartial(timeline, open, true);\n',
     replacement: '',
     caughtBy: [{ ...stories, named: 'four-different-losses' }],
@@ -153,7 +153,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'why omits the note on a minimum, which status has',
-    file: 'src/views/why/present.ts',
+    file: 'src/projections/views/why/present.ts',
     search: '...texts.slice(0, ownEnd),',
     replacement: "...texts.slice(0, ownEnd).filter((text) => !text.includes(' needs ')),",
     caughtBy: [{ ...stories, named: 'minimum-with-warnings' }],
@@ -161,7 +161,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'status omits a mistyped stop of most instances',
-    file: 'src/views/mentions.ts',
+    file: 'src/projections/views/mentions.ts',
     search: '2 * serving < served_before &&',
     replacement: 'false &&',
     caughtBy: [{ ...stories, named: 'mistyped-stop' }],
@@ -169,7 +169,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'status omits the crashes that follow a scale-out',
-    file: 'src/views/mentions.ts',
+    file: 'src/projections/views/mentions.ts',
     search: 'failures >= severalFailures',
     replacement: 'false',
     caughtBy: [{ ...stories, named: 'crashes-after-scale-out' }],
@@ -177,7 +177,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'why stops at the first service whose calls fail',
-    file: 'src/views/why/dependencies.ts',
+    file: 'src/projections/views/why/dependencies.ts',
     search: 'sources.trail?.survivorsOf(found.link.callReports).length',
     replacement: 'found.link',
     caughtBy: [{ ...stories, named: 'hanging-dependency' }],
@@ -185,7 +185,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'why blames a called service, although other instances of the caller work',
-    file: 'src/views/why/contrast.ts',
+    file: 'src/projections/views/why/contrast.ts',
     search: 'against(survivors[0])',
     replacement: 'undefined',
     caughtBy: [{ ...stories, named: 'firewall-in-chain' }],
@@ -193,7 +193,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'why omits a release that fails only its calls',
-    file: 'src/views/why/contrast.ts',
+    file: 'src/projections/views/why/contrast.ts',
     search: '!release || !failing.every(hasVersion)',
     replacement: '!release || failing.every(hasVersion)',
     caughtBy: [{ ...stories, named: 'release-fails-its-calls' }],
@@ -201,18 +201,18 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A release moves the beginning of an outage of calls, and is blamed for it',
-    file: 'src/views/verdict/call-past.ts',
+    file: 'src/projections/views/verdict/call-past.ts',
     search: 'if (earlier.sinceMs >= sinceMs) continue;',
     replacement: 'if (earlier) continue;',
-    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'stays through a hotfix' }],
+    caughtBy: [{ test: 'test/projections/views/why/failing-calls.gate.test.ts', named: 'stays through a hotfix' }],
   },
   {
     problem: null,
     title: 'A restart takes failures that have grown for those from before it',
-    file: 'src/views/verdict/call-past.ts',
+    file: 'src/projections/views/verdict/call-past.ts',
     search: 'if (hasGrown(earlier, latest)) break;',
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'is steady at a site' }],
+    caughtBy: [{ test: 'test/projections/views/why/failing-calls.gate.test.ts', named: 'is steady at a site' }],
   },
   {
     problem: null,
@@ -220,15 +220,15 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/shared/model/causes/call-reports.ts',
     search: 'one.calledIn === other.calledIn',
     replacement: 'true',
-    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'another environment' }],
+    caughtBy: [{ test: 'test/projections/views/why/failing-calls.gate.test.ts', named: 'another environment' }],
   },
   {
     problem: null,
     title: 'A hotfix is blamed for instances that nobody had called before it',
-    file: 'src/views/why/failing-calls.ts',
+    file: 'src/projections/views/why/failing-calls.ts',
     search: '!hadAnswers || ',
     replacement: '',
-    caughtBy: [{ test: 'test/views/why/failing-calls.gate.test.ts', named: 'nobody had called' }],
+    caughtBy: [{ test: 'test/projections/views/why/failing-calls.gate.test.ts', named: 'nobody had called' }],
   },
   {
     problem: null,
@@ -241,10 +241,10 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Lost heartbeats are reported as a crash loop',
-    file: 'src/views/facts/instances.ts',
+    file: 'src/projections/views/facts/instances.ts',
     search: 'const claim = failures.every(',
     replacement: 'const claim = failures.slice(0, 0).every(',
-    caughtBy: [{ test: 'test/views/why/seen.gate.test.ts', named: 'misses its heartbeats' }],
+    caughtBy: [{ test: 'test/projections/views/why/seen.gate.test.ts', named: 'misses its heartbeats' }],
   },
   {
     problem: null,
@@ -265,7 +265,7 @@ export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The old registration of a restarted process counts towards the usual number',
-    file: 'src/roster/next.ts',
+    file: 'src/projections/roster/next.ts',
     search: 'roster.failureSeries.length > 0 && hasTwin(roster, arrival)',
     replacement: 'false',
     caughtBy: [{ ...stories, named: 'old-id-passes-probe' }],

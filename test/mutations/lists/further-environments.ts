@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const ofState = 'test/state/registry/further-environments.test.ts';
-const ofVerdicts = 'test/views/verdict/previews.gate.test.ts';
+const ofVerdicts = 'test/projections/views/verdict/previews.gate.test.ts';
 
 /** Separate environments and previews in the state machine and in the reports. */
 export const furtherEnvironmentMutations: readonly Mutation[] = [
@@ -32,7 +32,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A broken preview needs attention',
-    file: 'src/views/verdict/index.ts',
+    file: 'src/projections/views/verdict/index.ts',
     search: '.needsAttention && !isPreview(key);',
     replacement: '.needsAttention;',
     caughtBy: [{ test: ofVerdicts, named: 'previews change no alarm' }],

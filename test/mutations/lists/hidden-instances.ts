@@ -15,7 +15,7 @@ export const hiddenInstanceMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Watches and the history show the hidden side of a move between environments',
-    file: 'src/history/visible-side.ts',
+    file: 'src/projections/history/visible-side.ts',
     search: 'return isShown ? asRegistration(event) : asDeregistration(event);',
     replacement: 'return event;',
     caughtBy,

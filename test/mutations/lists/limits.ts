@@ -252,10 +252,10 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Events keep any amount of old registrations',
-    file: 'src/history/event-history.ts',
+    file: 'src/projections/history/event-history.ts',
     search: ' || (count > 1 && this.#bytes > this.#maxBytes)',
     replacement: '',
-    caughtBy: [{ test: 'test/history/event-history.gate.test.ts', named: 'take too much memory' }],
+    caughtBy: [{ test: 'test/projections/history/event-history.gate.test.ts', named: 'take too much memory' }],
   },
   {
     problem: null,

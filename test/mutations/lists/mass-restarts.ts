@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const bothPaths = { test: 'test/state/registry/routine-changes.test.ts' };
 const released = { test: 'test/state/registry/released-results.test.ts', named: 'many restarts of routine instances' };
-const ofHistory = (named: string) => ({ test: 'test/history/mass-restarts.gate.test.ts', named });
+const ofHistory = (named: string) => ({ test: 'test/projections/history/mass-restarts.gate.test.ts', named });
 
 /** The short cuts for routine instances, and the changes that the history omits after a mass restart. */
 export const massRestartMutations: readonly Mutation[] = [
@@ -33,7 +33,7 @@ export const massRestartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance that does not return from a mass restart loses its own events',
-    file: 'src/history/mass-restarts.ts',
+    file: 'src/projections/history/mass-restarts.ts',
     search: '    this.#oweEventsBefore(previous);\n',
     replacement: '',
     caughtBy: [ofHistory('keeps its own events')],
@@ -41,7 +41,7 @@ export const massRestartMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'A watch skips the omitted events of a mass restart',
-    file: 'src/history/history.ts',
+    file: 'src/projections/history/history.ts',
     search: '    if (isOmitted(event)) return null;\n',
     replacement: '',
     caughtBy: [ofHistory('later the whole state')],

@@ -225,10 +225,10 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'A copied page of the history is stored although it leaves a gap',
-    file: 'src/history/archive/event-archive.ts',
+    file: 'src/projections/history/archive/event-archive.ts',
     search: 'last.revision === this.missingRevision && ',
     replacement: '',
-    caughtBy: [{ test: 'test/history/archive/history-copier.gate.test.ts' }],
+    caughtBy: [{ test: 'test/projections/history/archive/history-copier.gate.test.ts' }],
   },
   {
     problem: null,

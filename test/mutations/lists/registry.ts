@@ -155,15 +155,15 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'The history of changes takes a gap',
-    file: 'src/history/event-history.ts',
+    file: 'src/projections/history/event-history.ts',
     search: 'if (revision !== this.lastRevision + 1)',
     replacement: 'if (revision <= this.lastRevision)',
-    caughtBy: [{ test: 'test/history/event-history.gate.test.ts' }],
+    caughtBy: [{ test: 'test/projections/history/event-history.gate.test.ts' }],
   },
   {
     problem: 37,
     title: 'Who resumes at a forgotten revision goes on with what is left',
-    file: 'src/history/event-history.ts',
+    file: 'src/projections/history/event-history.ts',
     search: 'return revision >= this.#startRevision && revision <= this.lastRevision;',
     replacement: 'return revision <= this.lastRevision;',
     caughtBy: [
@@ -174,18 +174,18 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'A watcher does not hear of the instance that left its selection',
-    file: 'src/history/watching.ts',
+    file: 'src/projections/history/watching.ts',
     search: 'return previous !== null && matchesHeader(previous, filter);',
     replacement: 'return false;',
-    caughtBy: [{ test: 'test/history/watching.gate.test.ts' }, { simulatorSeeds: 30 }],
+    caughtBy: [{ test: 'test/projections/history/watching.gate.test.ts' }, { simulatorSeeds: 30 }],
   },
   {
     problem: 38,
     title: 'Who watches one service waits for the changes of all',
-    file: 'src/history/watching.ts',
+    file: 'src/projections/history/watching.ts',
     search: 'if (services !== undefined) return',
     replacement: 'if (services?.length === 0) return',
-    caughtBy: [{ test: 'test/history/watching.gate.test.ts', named: 'watch fan-out' }],
+    caughtBy: [{ test: 'test/projections/history/watching.gate.test.ts', named: 'watch fan-out' }],
   },
   {
     problem: 38,
@@ -193,7 +193,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/shared/base/memoize.ts',
     search: 'let made = memory.get(key);',
     replacement: 'let made: V | undefined;',
-    caughtBy: [{ test: 'test/history/watching.gate.test.ts' }],
+    caughtBy: [{ test: 'test/projections/history/watching.gate.test.ts' }],
   },
   {
     problem: null,

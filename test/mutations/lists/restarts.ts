@@ -139,7 +139,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An abandoned restart never needs attention',
-    file: 'src/views/verdict/states.ts',
+    file: 'src/projections/views/verdict/states.ts',
     search: "evidence.hasOverdueRestart ? 'restart_overdue' : 'up'",
     replacement: "'up'",
     caughtBy: story('abandoned'),

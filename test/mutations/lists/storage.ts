@@ -167,10 +167,12 @@ export const storageMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A search skips the pages of the history that have no row in the index',
-    file: 'src/history/archive/archive-search.ts',
+    file: 'src/projections/history/archive/archive-search.ts',
     search: '(rows[nextRow]?.lastRevision ?? 0) >= position - 1 ?',
     replacement: 'rows[nextRow] ?',
-    caughtBy: [{ test: 'test/history/archive/archived-changes.gate.test.ts', named: 'a row of the index is' }],
+    caughtBy: [
+      { test: 'test/projections/history/archive/archived-changes.gate.test.ts', named: 'a row of the index is' },
+    ],
   },
   {
     problem: 32,
@@ -296,34 +298,36 @@ export const storageMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'The history on disk continues although it misses changes',
-    file: 'src/history/archive/event-archive.ts',
+    file: 'src/projections/history/archive/event-archive.ts',
     search: 'start.revision > this.lastRevision)',
     replacement: 'this.lastRevision === 0)',
-    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
+    caughtBy: [{ test: 'test/projections/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
   },
   {
     problem: 37,
     title: 'The history on disk continues in another cluster',
-    file: 'src/history/archive/event-archive.ts',
+    file: 'src/projections/history/archive/event-archive.ts',
     search: 'if (isForeign || ',
     replacement: 'if (',
-    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'begins anew in another cluster' }],
+    caughtBy: [
+      { test: 'test/projections/history/archive/event-archive.gate.test.ts', named: 'begins anew in another cluster' },
+    ],
   },
   {
     problem: 37,
     title: 'Who reads the history on disk continues after missing changes',
-    file: 'src/history/archive/archive-reader.ts',
+    file: 'src/projections/history/archive/archive-reader.ts',
     search: 'if (!page || !isWanted(page)) {',
     replacement: 'if (!page) {',
-    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
+    caughtBy: [{ test: 'test/projections/history/archive/event-archive.gate.test.ts', named: 'lost watch event' }],
   },
   {
     problem: 37,
     title: 'Changes that are applied again after a restart are stored twice',
-    file: 'src/history/archive/event-archive.ts',
+    file: 'src/projections/history/archive/event-archive.ts',
     search:
       'if (last <= this.lastRevision) return;\n    this.#waiting.push(change, Math.max(first, this.lastRevision + 1), last);',
     replacement: 'this.#waiting.push(change, first, last);',
-    caughtBy: [{ test: 'test/history/archive/event-archive.gate.test.ts', named: 'are not stored twice' }],
+    caughtBy: [{ test: 'test/projections/history/archive/event-archive.gate.test.ts', named: 'are not stored twice' }],
   },
 ];

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
-import { groupingChanges, toPastChange } from '../../../src/history/grouped-changes.ts';
-import { toChangeEvent } from '../../../src/history/watching.ts';
+import { groupingChanges, toPastChange } from '../../../src/projections/history/grouped-changes.ts';
+import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { differences } from '../../../src/shared/model/differences.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';

@@ -1,5 +1,5 @@
 import type { Entry } from '../../../src/consensus/raft/types.ts';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import type { Command, CommandResult, Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { isRenewal } from '../../../src/shared/model/sources/source-commands.ts';
 import type { SourceRecord, SourceTimes } from '../../../src/shared/model/sources/sources.ts';

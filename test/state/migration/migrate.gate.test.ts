@@ -9,7 +9,7 @@ import { DurableStorage } from '../../../src/consensus/storage/durable-storage.t
 import { DiskFiles } from '../../../src/consensus/storage/files.ts';
 import { ReadOnlyFiles } from '../../../src/consensus/storage/read-only-files.ts';
 import { readSnapshot } from '../../../src/member/log/snapshot-keeper.ts';
-import type { ProjectedState } from '../../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { type MigratingMember, migrate } from '../../../src/state/migration/migrate.ts';
 import { hashOf } from '../../harness/machine-driver.ts';

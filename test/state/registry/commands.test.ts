@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../../src/consensus/log-encoding/load-proto.ts';
-import { decodeEvents, encodeEvents } from '../../../src/history/event-page.ts';
+import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
 import { checkStatuses } from '../../../src/shared/model/checks/checks.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import type { RegistryLimits } from '../../../src/state/registry/memories.ts';
 import { bytesOf, captureOf, hashOf, stateOf, throughSnapshot } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { findingServiceStates } from '../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
 import type { Environment } from '../../../src/shared/model/records.ts';
 import { furtherEnvironmentsLevel, levelOf } from '../../../src/state/registry/levels.ts';
-import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { bytesOf, captureOf, hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '../../../src/shared/model/keys/keys.ts';
 import type { KeyAmount } from '../../../src/shared/model/keys/transactions.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';

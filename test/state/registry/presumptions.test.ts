@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { reasonOf } from '../../../src/history/change-reasons.ts';
-import { decodeEvents, encodeEvents } from '../../../src/history/event-page.ts';
-import { toChangeEvent } from '../../../src/history/watching.ts';
+import { reasonOf } from '../../../src/projections/history/change-reasons.ts';
+import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
+import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { completeChecks } from '../../../src/shared/model/checks/check-schemas.ts';
 import type { CheckStatus } from '../../../src/shared/model/checks/checks.ts';
 import type { Instance } from '../../../src/shared/model/machine.ts';

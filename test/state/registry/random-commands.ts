@@ -1,4 +1,4 @@
-import type { ProjectedState } from '../../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import { auditResults } from '../../../src/shared/model/access/audit.ts';
 import { completeChecks } from '../../../src/shared/model/checks/check-schemas.ts';
@@ -203,7 +203,7 @@ export class RandomLog {
       }),
     ],
     expect: [0, () => ({ name: this.random.oneOf(names), environment: 'production', count: this.random.integer(5) })],
-    // The rosters are no part of what these logs compare. `test/roster/alignment.test.ts` covers this command.
+    // The rosters are no part of what these logs compare. `test/projections/roster/alignment.test.ts` covers this command.
     'align-rosters': [0, () => ({ part: 0, parts: 1, lines: [], omitted: [], revision: 0, atMs: 0 })],
     resign: [
       4,

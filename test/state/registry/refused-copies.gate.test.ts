@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { emptyState } from '../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import type { CommandResult } from '../../../src/shared/model/machine.ts';
 import { decodeCommand } from '../../../src/state/registry/commands.ts';
 import { throughSnapshot } from '../../harness/machine-driver.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { emptyState, type ProjectedState } from '../../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { Command, RegistryEvent } from '../../../src/shared/model/machine.ts';
 import { eventsOf } from '../../../src/state/registry/catalog/status-runs.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { emptyState, type ProjectedState } from '../../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { InstanceFilter } from '../../../src/shared/model/service.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';

@@ -1,4 +1,4 @@
-import type { ProjectedState } from '../../../src/roster/projected-state.ts';
+import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import type { Command } from '../../../src/shared/model/machine.ts';
 import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { entry, registration } from '../../harness/machine-driver.ts';

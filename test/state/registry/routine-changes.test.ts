@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { emptyState, type ProjectedState } from '../../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { StatusRun } from '../../../src/state/registry/catalog/status-runs.ts';
 import { RoutineChanges } from '../../../src/state/registry/routine-changes.ts';
 import { bytesOf, captureOf } from '../../harness/machine-driver.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { emptyState, type ProjectedState, restoringState } from '../../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState, restoringState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { TokenCommand } from '../../../src/shared/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';

@@ -4,7 +4,7 @@
  */
 
 import { expect, test, vi } from 'vitest';
-import { emptyState, type ProjectedState } from '../../../src/roster/projected-state.ts';
+import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo, slice } from '../../../src/shared/base/slices.ts';
 import { commandTypes } from '../../../src/state/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';

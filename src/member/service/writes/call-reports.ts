@@ -1,6 +1,6 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
-import type { CallReportStore } from '../../../history/call-report-store.ts';
+import type { CallReportStore } from '../../../projections/history/call-report-store.ts';
 import { coversEnvironment, crossingOf, outsideEnvironments } from '../../../shared/model/access/environments.ts';
 import { owningNodeOf, refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
 import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { emptyState } from '../../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import type { Metadata, Registration } from '../../../../src/shared/model/records.ts';
 import { memoryOf, registrationFromJson } from '../../../../src/shared/model/stored/logged-registration.ts';
 import { encodeCommand } from '../../../../src/state/registry/commands.ts';

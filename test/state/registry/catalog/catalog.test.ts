@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { emptyState } from '../../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
 import type { Instance } from '../../../../src/shared/model/machine.ts';
 import { matches } from '../../../../src/shared/model/queries/filters.ts';

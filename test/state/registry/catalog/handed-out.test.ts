@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { emptyState } from '../../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import type { Instance } from '../../../../src/shared/model/machine.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';

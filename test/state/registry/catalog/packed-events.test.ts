@@ -1,6 +1,11 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { eventsPerPage, memoryOfEvents, pagesOf, putsOf } from '../../../../src/history/archive/archive-pages.ts';
-import { EventHistory } from '../../../../src/history/event-history.ts';
+import {
+  eventsPerPage,
+  memoryOfEvents,
+  pagesOf,
+  putsOf,
+} from '../../../../src/projections/history/archive/archive-pages.ts';
+import { EventHistory } from '../../../../src/projections/history/event-history.ts';
 import { eventHeaderOf } from '../../../../src/state/registry/catalog/packed-events.ts';
 import { RowReader } from '../../../../src/state/registry/catalog/rows.ts';
 import { blocksLevel } from '../../../../src/state/registry/levels.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, expectTypeOf, test } from 'vitest';
-import { isStatusOnly } from '../../../../src/history/watching.ts';
+import { isStatusOnly } from '../../../../src/projections/history/watching.ts';
 import type { RegistrationHeader } from '../../../../src/shared/model/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../../src/shared/model/machine.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';

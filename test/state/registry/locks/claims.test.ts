@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { emptyState } from '../../../../src/roster/projected-state.ts';
+import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import { maxClaims, maxClaimsPerLock } from '../../../../src/shared/model/locks/locks.ts';
 import type { Command } from '../../../../src/shared/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { reasonOf } from '../../../../src/history/change-reasons.ts';
-import { decodeEvents, encodeEvents } from '../../../../src/history/event-page.ts';
-import { concerns, toChangeEvent } from '../../../../src/history/watching.ts';
-import { emptyState } from '../../../../src/roster/projected-state.ts';
+import { reasonOf } from '../../../../src/projections/history/change-reasons.ts';
+import { decodeEvents, encodeEvents } from '../../../../src/projections/history/event-page.ts';
+import { concerns, toChangeEvent } from '../../../../src/projections/history/watching.ts';
+import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
 import type { ApplyOutcome, Instance } from '../../../../src/shared/model/machine.ts';
 import type { Registration } from '../../../../src/shared/model/records.ts';

@@ -1,0 +1,205 @@
+import type { Logger } from 'pino';
+import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import { decodeIndexRow, type IndexRow } from '../event-index.ts';
+import { decodeEvents } from '../event-page.ts';
+import { isKept } from '../omitted-events.ts';
+import {
+  type Database,
+  type Events,
+  eventsPerPage,
+  fillsPage,
+  indexKeyOf,
+  keyOf,
+  maxPageBytes,
+  memoryOfEvents,
+  pagesOf,
+  unsealed,
+} from './archive-pages.ts';
+import type { WaitingEvents } from './waiting-events.ts';
+
+/** The current contents of an archive. They can change during each wait of a read. */
+export interface ArchiveContents {
+  /** Returns `null` if the archive is closed or has failed. */
+  database(): Database | null;
+  /** The archive has every event after this revision. */
+  startRevision(): number;
+  /** The last revision in the database. */
+  storedRevision(): number;
+  lastRevision(): number;
+  /** The events after `storedRevision`, which wait to be written. */
+  waiting(): WaitingEvents;
+}
+
+/** Reads the pages of an `EventArchive`, keeps the recent ones in memory, and notices damaged pages. It never writes. */
+export class ArchiveReader {
+  /** The last revision of a stored page that a read found damaged or missing; 0 if there is none. */
+  damagedRevision = 0;
+  readonly #archive: ArchiveContents;
+  readonly #logger: Logger;
+  readonly #maxRecentBytes: number;
+  readonly #recentPages: Events[] = [];
+  #recentBytes = 0;
+  /** The first revisions of the gaps that the log has reported. */
+  readonly #loggedGaps = new Set<number>();
+  /** The last revision of each page that was rewritten, by its first revision. An older index row can cover more. */
+  readonly #rewritten = new Map<number, number>();
+  /** Reads run one at a time, so that most waiting readers find their page in the cache. */
+  readonly #reads = new OneAtATime();
+
+  /** @param maxRecentBytes the limit for the estimated heap of the cached pages */
+  constructor(archive: ArchiveContents, logger: Logger, maxRecentBytes: number) {
+    this.#archive = archive;
+    this.#logger = logger;
+    this.#maxRecentBytes = maxRecentBytes;
+  }
+
+  forgetRecentPages(): void {
+    this.#recentPages.length = 0;
+    this.#recentBytes = 0;
+  }
+
+  /** Call this before a stored page is replaced by this page and perhaps by further ones. */
+  willRewrite(page: Events): void {
+    this.#rewritten.set(page[0]?.revision ?? 0, page.at(-1)?.revision ?? 0);
+  }
+
+  /** @throws Error if the page is damaged */
+  async lastPage(range: { lte?: string } = {}): Promise<Events | null> {
+    const [found] =
+      (await this.#archive
+        .database()
+        ?.iterator({ ...range, gte: keyOf(0), reverse: true, limit: 1 })
+        .all()) ?? [];
+    return found ? decodeEvents(unsealed(found[1]).toString()) : null;
+  }
+
+  /**
+   * Returns the index rows of the pages that begin before a revision, latest first. Use `around` for pages without a
+   * row.
+   */
+  index(before: number, limit: number, client?: string): Promise<readonly IndexRow[]> {
+    const range = { gte: indexKeyOf(0), lt: indexKeyOf(before), reverse: true, limit, highWaterMarkBytes: 1024 ** 2 };
+    return this.#reads.run(client, async () => {
+      // Rows outside the current range are skipped: they belong to outdated events that are not deleted yet.
+      const lastRevision = this.#archive.storedRevision();
+      const isCurrent = (row: IndexRow) =>
+        row.firstRevision > this.#archive.startRevision() && row.lastRevision <= lastRevision;
+      try {
+        const found = (await this.#archive.database()?.iterator(range).all()) ?? [];
+        return found.map(([key, value]) => decodeIndexRow(Number(key.slice(1)), unsealed(value))).filter(isCurrent);
+      } catch (error) {
+        this.#logger.warn({ err: error }, 'the index of the stored history is damaged: searches take longer');
+        return [];
+      }
+    });
+  }
+
+  /**
+   * Reads the page of an index row, without placeholders. It may also leave out events that have none of `names` as their
+   * service name or instance id. Returns `null` if the archive does not have the page.
+   */
+  pageOf({ firstRevision, lastRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
+    return this.#reads.run(client, async () => {
+      const page = await this.unlessDamaged(async () => {
+        const value = await this.#archive.database()?.get(keyOf(firstRevision));
+        return value ? decodeEvents(unsealed(value).toString(), names) : null;
+      });
+      if (page && (this.#rewritten.get(firstRevision) ?? lastRevision) >= lastRevision) return page.filter(isKept);
+      // The page may have been merged into another page, or have been split, since its index row was read.
+      const events: RegistryEvent[] = [];
+      for (let next = firstRevision; next <= lastRevision; ) {
+        const other = (await this.read(next))?.filter(({ revision }) => revision >= next);
+        if (!other?.length) return null;
+        events.push(...other.filter(isKept));
+        next += other.length;
+      }
+      return events;
+    });
+  }
+
+  async unlessDamaged(read: () => Promise<Events | null>): Promise<Events | null> {
+    try {
+      return await read();
+    } catch (error) {
+      this.#logger.warn({ err: error }, 'a part of the stored history is damaged');
+      return null;
+    }
+  }
+
+  /** Returns consecutive events that include this revision, or `null` if the archive does not have the revision. */
+  around(revision: number, client?: string): Promise<Events | null> {
+    return this.#reads.run(client, () => this.read(revision));
+  }
+
+  /**
+   * Returns the first revision of the damaged page, or of the missing pages, in which this revision lies. It is 0 if nothing
+   * older can be read. Pages go missing if a power failure takes the end of one of LevelDB's logs, but not the next log.
+   */
+  startOfGap(revision: number, client?: string): Promise<number> {
+    const range = { gte: keyOf(0), lte: keyOf(revision), reverse: true, limit: 1 };
+    return this.#reads.run(client, async () => {
+      const keys = this.#archive.database()?.keys(range).all();
+      const [key] = (await keys?.catch(() => undefined)) ?? [];
+      if (key === undefined) return 0;
+      const last = (await this.lastPage({ lte: key }).catch(() => null))?.at(-1);
+      const start = Math.min(revision, last ? last.revision + 1 : Number(key) || 0);
+      if (!this.#loggedGaps.has(start)) {
+        this.#loggedGaps.add(start);
+        this.#logger.warn(
+          { fromRevision: start },
+          'the stored history has a gap: searches skip it until it is copied from a member that has these changes',
+        );
+      }
+      return start;
+    });
+  }
+
+  /**
+   * Builds a page that ends with this revision, for another member. Returns `null` if the archive does not have the
+   * revision.
+   */
+  async pageUpTo(revision: number, client: string): Promise<Events | null> {
+    let events: Events = [];
+    // Short pages are combined, because copying one short page per request would take hours.
+    while (!fillsPage(events)) {
+      const last = revision - events.length;
+      const earlier = (await this.around(last, client))?.filter((event) => event.revision <= last) ?? [];
+      if (earlier.length === 0) break;
+      events = [...earlier, ...events];
+    }
+    // The events are split from the end, so that the returned page is full instead of a small remainder.
+    const [page] = pagesOf(events.toReversed());
+    return page ? [...page].reverse() : null;
+  }
+
+  /** Works like `around`, but does not wait for its turn. */
+  async read(revision: number): Promise<Events | null> {
+    if (revision <= this.#archive.startRevision() || revision > this.#archive.lastRevision()) return null;
+    if (revision > this.#archive.storedRevision()) {
+      const position = revision - this.#archive.storedRevision() - 1;
+      const first = position - (position % eventsPerPage);
+      return this.#archive.waiting().slice(first, first + eventsPerPage);
+    }
+    const isWanted = (page: Events) => (page[0]?.revision ?? 0) <= revision && revision <= (page.at(-1)?.revision ?? 0);
+    const recent = this.#recentPages.find(isWanted);
+    if (recent) return recent;
+    const page = await this.unlessDamaged(() => this.lastPage({ lte: keyOf(revision) }));
+    // The page is damaged, or was deleted meanwhile. A deleted page is before the archive's start, and is not copied.
+    if (!page || !isWanted(page)) {
+      // The damaged page ends just before the next key. A copy is requested by that last revision, while a watch
+      // usually fails at the first revision of a page.
+      const range = { gt: keyOf(revision), lte: keyOf(this.#archive.storedRevision()), limit: 1 };
+      const keys = this.#archive.database()?.keys(range).all();
+      const [next = this.#archive.storedRevision() + 1] = (await keys?.catch(() => undefined)) ?? [];
+      this.damagedRevision = Number(next) - 1 || revision;
+      return null;
+    }
+    this.#recentPages.push(page);
+    // Each cached page counts as at least a full page, so that the cache has few pages to search.
+    const bytesOf = (events: Events = []) => Math.max(maxPageBytes, memoryOfEvents(events));
+    this.#recentBytes += bytesOf(page);
+    while (this.#recentBytes > this.#maxRecentBytes) this.#recentBytes -= bytesOf(this.#recentPages.shift());
+    return page;
+  }
+}

@@ -1,0 +1,29 @@
+/**
+ * The history also has the changes of copies from other regions, because watches and searches can ask for them. The
+ * views describe only this region, so they get the history as `LocalEvents`, which has no way to a copy's event.
+ */
+
+import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
+
+export function isLocalEvent(event: RegistryEvent): boolean {
+  return eventHeaderOf(event).instance.registration.datacenter === undefined;
+}
+
+/** The events in memory, without those of copies. */
+export interface LocalEvents {
+  /** The history knows everything that happened after this revision. */
+  readonly startRevision: number;
+  /** The time of `startRevision`, by the leader's wall clock. */
+  readonly startMs: number;
+  readonly lastRevision: number;
+  /** Yields the events of one service, latest first. It stops at events that were dropped during the iteration. */
+  ofService(name: string): Iterable<RegistryEvent>;
+  /**
+   * Returns the event of a revision, or `null` if that revision changed a copy.
+   * @throws RangeError if the history does not have the revision
+   */
+  localAt(revision: number): RegistryEvent | null;
+  /** @throws RangeError if the history does not have the revision */
+  timeOf(revision: number): number;
+}

@@ -1,0 +1,35 @@
+/** These rules hold for the rosters between any two log entries. Only the tests and the simulator check them. */
+
+import { isPreview } from '../../shared/model/environment-names.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import { isServing } from '../../shared/model/traffic.ts';
+import type { ProjectedState } from './projected-state.ts';
+import { isGone } from './roster.ts';
+
+/** Returns each rule that the rosters break, with the record that breaks it. This reads the whole catalog. */
+export function brokenRosterInvariants(state: ProjectedState): string[] {
+  const broken: string[] = [];
+  const assert = (holds: boolean, rule: string, subject: unknown): void => {
+    if (!holds) broken.push(`${rule}: ${JSON.stringify(subject)}`);
+  };
+  for (const service of state.catalog.allServices()) {
+    if (standsForNodes(service.name)) continue;
+    let uncounted = 0;
+    for (const instance of service.instances())
+      if (isServing(instance) && !isPreview(instance.registration.metadata.environment)) uncounted++;
+    for (const roster of state.rosters.of(service.name)) {
+      assert(!isPreview(roster.environment), 'A preview has no roster', roster.environment);
+      uncounted -= roster.serving;
+      for (const { of } of roster.vacancies.all()) {
+        const instance = service.find(of.id);
+        assert(
+          isGone(of) || (!!instance && !isServing(instance)),
+          'The instance of a vacancy has left, or is listed and does not serve',
+          of,
+        );
+      }
+    }
+    assert(uncounted === 0, 'The rosters of a service count its serving instances', service.name);
+  }
+  return broken;
+}

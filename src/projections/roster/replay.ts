@@ -1,0 +1,60 @@
+import type { ReportGuard } from '../../shared/base/report-guard.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { isRemoval } from './observations.ts';
+import type { Vacancy } from './roster.ts';
+import { type ListedOf, Rosters } from './rosters.ts';
+
+/** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
+export class Replay {
+  readonly #listed = new Map<string, Map<string, InstanceHeader>>();
+  readonly rosters: Rosters;
+
+  constructor(guard?: ReportGuard) {
+    this.rosters = new Rosters((service) => this.#listed.get(service)?.values() ?? [], guard);
+  }
+
+  /** @param initial the instances that the service had before its first event */
+  *beginning(service: string, initial: Iterable<InstanceHeader>, atMs: number): Sliced<void> {
+    const listed = new Map<string, InstanceHeader>();
+    for (const instance of initial) {
+      if (slice.isOver()) yield;
+      listed.set(instance.registration.id, instance);
+    }
+    this.#listed.set(service, listed);
+    yield* this.rosters.seeding(service, atMs);
+  }
+
+  /** @returns the vacancy that the event has closed */
+  take(event: RegistryEvent): Vacancy | undefined {
+    const { name, id } = event.instance.registration;
+    if (isRemoval(event)) this.#listed.get(name)?.delete(id);
+    else this.#listed.get(name)?.set(id, event.instance);
+    this.rosters.pass(event.atMs);
+    return this.rosters.take(event);
+  }
+}
+
+/**
+ * Returns the rosters of the services that have events, for a snapshot of a feature level that stores no rosters.
+ * @param events the latest local events before the state that `listedOf` shows, with the oldest first
+ */
+export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf, guard: ReportGuard): Sliced<Rosters> {
+  const initial = new Map<string, Map<string, InstanceHeader>>();
+  for (const { instance, previous } of events.toReversed()) {
+    if (slice.isOver()) yield;
+    const { name, id } = instance.registration;
+    const listed = initial.get(name) ?? new Map(Array.from(listedOf(name), (each) => [each.registration.id, each]));
+    initial.set(name, listed);
+    if (previous) listed.set(id, previous);
+    else listed.delete(id);
+  }
+  const replay = new Replay(guard);
+  for (const [name, listed] of initial) yield* replay.beginning(name, listed.values(), events[0]?.atMs ?? 0);
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    replay.take(event);
+  }
+  return replay.rosters;
+}

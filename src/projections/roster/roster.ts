@@ -1,0 +1,163 @@
+/*
+ * The roster of a service in one environment counts the instances that serve, and the places in which none does. It
+ * does not pair old instances with new ones: one that stops serving opens a vacancy, and one that begins to serve
+ * closes one. docs/internals/roster.md has the rules and their limits, and `next.ts` applies them.
+ *
+ * The reason is that the events do not show who replaces whom. A repair, a restart with a new id and a scale-out can all
+ * look alike, so any rule that pairs instances must guess, and a wrong guess hides a failure or keeps an alarm. A count
+ * needs fewer guesses, which `next.ts` lists. Where it is not what a person wants, `expect` states the number.
+ *
+ * Invariants: `serving` equals the number of serving instances in the catalog; an id is in at most one of `vacancies`,
+ * `starters` and `notes`; a vacancy that was closed never opens again.
+ */
+
+import { hashOfText, mix } from '../../shared/base/hashes.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import type { Failure, VacancyKind } from '../../shared/model/verdict.ts';
+import type { Series } from './crash-loops.ts';
+import { bytesOfFailure, bytesOfObservation, bytesOfSeries, bytesPerRoster } from './footprint.ts';
+import type { InstanceObservation } from './observations.ts';
+import { type Measures, Places } from './places.ts';
+
+/** An additional instance counts after this time. A start, a restart and a reboot get the same time, as in Kubernetes. */
+export const graceMs = 600_000;
+/** A departure is reported for this time. A service that has served for as long without a gap is long-running. */
+export const lapseMs = 3_600_000;
+/** While nothing serves, a declared minimum and the vacancies of a long-running service are remembered for this time. */
+export const memoryMs = 7 * 24 * lapseMs;
+
+export interface RosterEntry {
+  readonly of: InstanceObservation;
+}
+
+/** A place in which nothing serves. `of` is the instance that has left the place, or that starts in it. */
+export interface Vacancy extends RosterEntry {
+  readonly kind: VacancyKind;
+  /** Since when the vacancy has this kind. */
+  readonly sinceMs: number;
+  /** When the instance first stopped during its current drain. */
+  readonly stoppedMs?: number | undefined;
+  /** The latest crash or expiry in this place. It stays while the next process starts. */
+  readonly failure?: Failure | undefined;
+  /** True if `expect` has added the place, and it is still awaited. */
+  readonly isAdded?: true | undefined;
+}
+
+/** The quotas cover a listed instance, so only the observations of departed instances count for the memory. */
+const measures: Measures<RosterEntry & Partial<Vacancy>> = {
+  bytesOf: ({ of, failure }) => (isGone(of) ? bytesOfObservation(of) + bytesOfFailure(failure) : 0),
+  digestOf: ({ of, kind = '', sinceMs = 0 }) => mix(mix(mix(hashOfText(kind), of.revision), of.atMs), sinceMs),
+};
+
+export class Roster {
+  readonly service: string;
+  /** Instances without an environment belong to the roster of production. */
+  readonly environment: Environment;
+  serving = 0;
+  /** Since when at least one instance has served without a gap. */
+  servingSinceMs = 0;
+  isLongRunning = false;
+  /** The list has the time at which each serving instance above the usual number will count. */
+  surplus: number[] = [];
+  /** Change the vacancies only through `open` and `close`. */
+  readonly vacancies = new Places<Vacancy>(measures);
+  /** The vacancies that a starting instance can take, because their instances have left without a failure. */
+  readonly unclaimed = new Places<Vacancy>();
+  /** The instances that have not served yet, and that start in no vacancy. */
+  readonly starters = new Places<RosterEntry>(measures);
+  /** The failures that have left no vacancy. They are only mentioned. */
+  readonly notes = new Places<RosterEntry>(measures);
+  #failureSeries: readonly Series[] = [];
+  #seriesBytes = 0;
+  #seriesDigest = 0;
+  /** While nothing serves, this is the latest observation. Its minimum outlives the last instance. */
+  last: InstanceObservation | undefined;
+  /** The number of vacancies whose instances are no longer listed. */
+  departed = 0;
+  /** Time changes nothing in this roster before this moment. */
+  dueMs = 0;
+  /** What this roster has added to the totals of its `RosterTable`. */
+  countedBytes = 0;
+  countedDigest = 0;
+  readonly #nameHash: number;
+
+  constructor(service: string, environment: Environment) {
+    this.service = service;
+    this.environment = environment;
+    this.#nameHash = mix(hashOfText(service), hashOfText(environment)) >> 1;
+  }
+
+  get failureSeries(): readonly Series[] {
+    return this.#failureSeries;
+  }
+
+  /** The series are measured here, because most events of a mass failure leave them as they are. */
+  set failureSeries(all: readonly Series[]) {
+    if (all === this.#failureSeries) return;
+    this.#failureSeries = all;
+    this.#seriesBytes = all.reduce((bytes, series) => bytes + bytesOfSeries(series), 0);
+    this.#seriesDigest = all.reduce((digest, each) => mix(mix(digest, each.sinceMs), each.failures.length), 0) >> 1;
+  }
+
+  /** The number of instances that usually serve. */
+  get usual(): number {
+    return this.serving + this.vacancies.size - this.surplus.length;
+  }
+
+  /** Whether the roster knows nothing that the catalog does not show. */
+  get isAtRest(): boolean {
+    return (
+      this.vacancies.size + this.starters.size + this.notes.size + this.failureSeries.length === 0 && !this.last?.minUp
+    );
+  }
+
+  /** The estimated heap of what this roster keeps of instances that are no longer listed. */
+  get departedBytes(): number {
+    const bytes =
+      this.vacancies.bytes + this.notes.bytes + this.#seriesBytes + (this.last ? bytesOfObservation(this.last) : 0);
+    return bytes && bytes + bytesPerRoster;
+  }
+
+  /** A hash of all that decides a verdict. It takes constant time, because it is computed after each change. */
+  get digest(): number {
+    let digest = mix(mix(mix(this.#nameHash, this.serving), this.servingSinceMs), Number(this.isLongRunning));
+    digest = mix(mix(mix(digest, this.vacancies.digest), this.starters.digest), this.notes.digest);
+    digest = mix(mix(mix(digest, this.surplus.length), this.last?.revision ?? 0), this.last?.minUp ?? 0);
+    // V8 stores a number of 31 bits without an object on every platform.
+    return mix(digest, this.#seriesDigest) >> 1;
+  }
+
+  /** Adds a vacancy, or replaces the one of the same instance. */
+  open(vacancy: Vacancy): void {
+    const { of, kind } = vacancy;
+    this.departed += Number(isGone(of)) - Number(isGone(this.vacancies.get(of.id)?.of));
+    this.vacancies.set(vacancy);
+    if (isGone(of) && kind !== 'failure' && (!isLost(of) || of.drain)) this.unclaimed.set(vacancy);
+    else this.unclaimed.delete(of.id);
+  }
+
+  close({ of }: Vacancy): void {
+    this.departed -= Number(isGone(of));
+    this.vacancies.delete(of.id);
+    this.unclaimed.delete(of.id);
+  }
+}
+
+/** Returns whether the catalog does not list the instance. */
+export function isGone(seen: Pick<InstanceObservation, 'fate'> | undefined): boolean {
+  return seen !== undefined && (seen.fate === 'stopped' || seen.fate === 'expected' || isLost(seen));
+}
+
+export function isLost({ fate }: Pick<InstanceObservation, 'fate'>): boolean {
+  return fate === 'crashed' || fate === 'expired';
+}
+
+/** Returns whether a vacancy makes its service partly down, or down. Every report uses this one rule. */
+export function isAlarming(
+  { kind, of, isAdded }: Vacancy,
+  { serving, usual }: Pick<Roster, 'serving' | 'usual'>,
+): boolean {
+  // A release that is not ready is trouble under a safe restart too. Maintenance and planned reboots are not.
+  const isPlanned = of.drain !== undefined && (of.drain !== 'restart' || isGone(of));
+  return kind === 'failure' || (kind === 'awaited' && !isPlanned && !isAdded && serving * 2 < usual);
+}

@@ -1,0 +1,189 @@
+/** Finds the facts about failing calls, to the service and from it. Each of them names the callers that have reported it. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { CallPast, type CallRecords } from '../verdict/call-past.ts';
+import {
+  callersOf,
+  callsClauseOf,
+  labelsOf,
+  maxNames,
+  sentencesOnCallers,
+  sentencesOnCalls,
+  sharedHostOf,
+  sumOf,
+  withRole,
+} from '../verdict/call-texts.ts';
+import { append, beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
+import { counted, listOf, timeOf } from '../why/sentences.ts';
+import { maxReasons } from './reasons.ts';
+import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
+
+/** The calls of one service to another that raise an alarm. */
+export interface FailingLink {
+  readonly caller: string;
+  readonly called: string;
+  readonly sinceMs: number;
+  readonly callReports: readonly StoredCallReport[];
+}
+
+/** @param ofInstances the facts about the instances of the service */
+export function* findingCallFacts(
+  scene: Scene,
+  findings: CallFindings,
+  ofInstances: readonly FoundFact[],
+): Sliced<FoundFact[]> {
+  const { service, covers } = scene;
+  const own = (findings.get(service) ?? []).filter(({ environment }) => covers(environment));
+  if (slice.isOver(own.length)) yield;
+  const alarming = byCalled(withRole(own, 'suffers'));
+  const outgoing = [...byCalled(withRole(own, 'suffers_some'))].slice(0, maxReasons);
+  return [
+    ...factsOfAlarm(scene, own),
+    ...factsOfCallers(scene, own, findings),
+    ...factsOfSomeCalls(scene, own),
+    ...(yield* findingTimeouts(scene, ofInstances)),
+    ...(yield* followingCalls(scene, findings)),
+    ...outgoing.map(
+      ([called, all]): FoundFact => ({
+        ...factOfSomeCalls(scene, all, (some) => nameOfCalled(scene, called, some), alarming.has(called)),
+        ...{ kind: 'dependency', subject: called, service: called, path: [service, called] },
+      }),
+    ),
+  ];
+}
+
+function aboutCalls(all: readonly StoredCallReport[]): Partial<FoundFact> {
+  const counts = { calls: sumOf(all, 'calls'), failures: sumOf(all, 'failures') };
+  return { ...aboutInstances(all.map(({ id }) => id)), callers: callersOf(all).slice(0, maxNames), ...counts };
+}
+
+function factsOfAlarm({ service, verdict, catalog }: Scene, own: readonly CallFinding[]): FoundFact[] {
+  if (!verdict.failing_calls) return [];
+  const { instances, since, text } = verdict.failing_calls;
+  const incoming = [...withRole(own, 'fails'), ...withRole(own, 'disputed')];
+  // The list of the fact also has the disputed instances, which can be on other hosts.
+  const host = withRole(own, 'disputed').length > 0 ? undefined : sharedHostOf(catalog, own, 'fails')?.name;
+  const claims = incoming.length > 0 ? { ...aboutCalls(incoming), host } : { callers: [service] };
+  const seen = incoming.length > 0 || own.some(({ role }) => role === 'cut_off') ? 'calls' : 'unsent_calls';
+  return [{ kind: 'calls', seen, subject: instances[0] ?? service, atMs: Date.parse(since), text, ...claims }];
+}
+
+/** States the callers of the service that are at fault themselves. */
+function factsOfCallers(
+  { service, catalog, calls }: Scene,
+  own: readonly CallFinding[],
+  findings: CallFindings,
+): FoundFact[] {
+  const excused = withRole(own, 'excused');
+  const keys = new Set(excused.map(callerKeyOf));
+  const cutOff = callersOf(excused)
+    .flatMap((name) => withRole(findings.get(name) ?? [], 'cut_off'))
+    .filter((each) => keys.has(callerKeyOf(each)));
+  const cutOffMs = cutOff.reduce((first, { sinceMs }) => Math.min(first, sinceMs), Number.POSITIVE_INFINITY);
+  const unsent = withRole(own, 'unsent').filter(({ caller }) => caller.name !== service);
+  const factsOf = (
+    all: StoredCallReport[],
+    seen: FoundFact['seen'],
+    atMs: number,
+    sentences: string[],
+  ): FoundFact[] => {
+    const callers = callersOf(all).slice(0, maxNames);
+    return all.length > 0 ? [{ kind: 'calls', seen, subject: service, callers, atMs, text: sentences.join(' ') }] : [];
+  };
+  return [
+    ...factsOf(cutOff, 'calls', cutOffMs, sentencesOnCallers(catalog, cutOff, [])),
+    ...factsOf(unsent, 'unsent_calls', beginningOf(calls, unsent, 'unsent'), sentencesOnCallers(catalog, [], unsent)),
+  ];
+}
+
+function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[] {
+  const all = withRole(own, 'fails_some');
+  if (all.length === 0) return [];
+  const hasAlarm = own.some(({ role }) => role === 'fails' || role === 'disputed');
+  const fact = factOfSomeCalls(scene, all, (some) => listOf(labelsOf(scene.catalog, some)), hasAlarm);
+  const host = sharedHostOf(scene.catalog, own, 'fails_some');
+  return [host ? { ...fact, host: host.name, text: `${fact.text} ${host.text}` } : fact];
+}
+
+/** @param hasAlarm whether other calls raise an alarm. The beginning can then be theirs, so the text does not state it. */
+function factOfSomeCalls(
+  { calls, service }: Scene,
+  all: readonly StoredCallReport[],
+  nameCalled: (some: readonly StoredCallReport[]) => string,
+  hasAlarm: boolean,
+): FoundFact {
+  const atMs = beginningOf(calls, all, 'some');
+  const opening = hasAlarm ? 'Further calls fail' : `Some calls have been failing since ${timeOf(atMs)}`;
+  const text = `${opening}: ${callsClauseOf(all, ` to ${nameCalled(all)}`)}.`;
+  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text, ...aboutCalls(all) };
+}
+
+/** A silent instance that still accepts connections hangs, while one on a dead host accepts none. */
+function* findingTimeouts({ calls, service, catalog }: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
+  const silent = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
+  const heardMs = new Map(
+    silent.flatMap(({ kind, instance }) =>
+      kind === 'heartbeats' ? [[instance.leaseId, instance.lastHeartbeatMs]] : [],
+    ),
+  );
+  const all: StoredCallReport[] = [];
+  for (const each of heardMs.size > 0 ? [...(calls?.callReports.about(service) ?? [])] : []) {
+    if (slice.isOver()) yield;
+    if (each.failure === 'timeout' && each.atMs > (heardMs.get(each.lease_id) ?? Infinity)) all.push(each);
+  }
+  const labels = labelsOf(catalog, all);
+  const atMs = all.reduce((latest, each) => Math.max(latest, each.atMs), 0);
+  const text = `By ${timeOf(atMs)}, ${callsClauseOf(all, ` to ${listOf(labels)}`)} on an open connection.`;
+  return labels[0] ? [{ kind: 'calls', seen: 'past_calls', subject: labels[0], atMs, text, ...aboutCalls(all) }] : [];
+}
+
+/** The failing calls of each called service lead on to the next one. */
+function* followingCalls(scene: Scene, findings: CallFindings): Sliced<FoundFact[]> {
+  const facts: FoundFact[] = [];
+  const paths = new Map<string, readonly string[]>([[scene.service, [scene.service]]]);
+  for (const [caller, path] of paths) {
+    for (const { called, sinceMs, callReports } of yield* findingFailingLinks(scene, findings, caller, scene.covers)) {
+      if (paths.has(called) || paths.size > maxReasons) continue;
+      paths.set(called, [...path, called]);
+      const text = sentencesOnCalls(callReports, (some) => nameOfCalled(scene, called, some)).join(' ');
+      const about = { subject: called, service: called, path: [...path, called], ...aboutCalls(callReports) };
+      facts.push({ kind: 'dependency', seen: 'calls', atMs: sinceMs, text, ...about });
+    }
+  }
+  return facts;
+}
+
+/** Returns the services at which the calls of one service raise an alarm. */
+export function* findingFailingLinks(
+  records: CallRecords,
+  findings: CallFindings,
+  caller: string,
+  covers: (environment: Environment | undefined) => boolean,
+): Sliced<FailingLink[]> {
+  const own = (findings.get(caller) ?? []).filter(({ environment }) => covers(environment));
+  if (slice.isOver(own.length)) yield;
+  const links: FailingLink[] = [];
+  for (const [called, callReports] of [...byCalled(withRole(own, 'suffers'))].slice(0, maxNames)) {
+    const sinceMs = yield* new CallPast(records, called, callReports).findingBeginning();
+    links.push({ caller, called, sinceMs, callReports });
+  }
+  return links;
+}
+
+function byCalled(all: readonly StoredCallReport[]): Map<string, StoredCallReport[]> {
+  const groups = new Map<string, StoredCallReport[]>();
+  for (const callReport of all) append(groups, callReport.name, callReport);
+  return groups;
+}
+
+/** The calls to some instances do not stand for all calls to a service. */
+function nameOfCalled(
+  { catalog }: Pick<CallRecords, 'catalog'>,
+  called: string,
+  some: readonly StoredCallReport[],
+): string {
+  const { size } = new Set(some.map(({ id }) => id));
+  return size < (catalog.service(called)?.size ?? 0) ? `${counted(size, 'instance')} of ${called}` : called;
+}

@@ -1,0 +1,71 @@
+/** Finds the facts about the dependencies of a service. */
+
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { MetadataHeader } from '../../../shared/model/instance-header.ts';
+import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
+import { append } from '../verdict/calls.ts';
+import type { Verdicts } from '../verdict/index.ts';
+import { rosterIn } from '../verdict/shortage.ts';
+import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
+import { listOf, timeOf } from '../why/sentences.ts';
+import { shortlyMs } from '../why/timeline.ts';
+import { beginningsOf, findingEndedOutage } from './changes.ts';
+import { maxReasons } from './reasons.ts';
+import type { FoundFact, Scene } from './scene.ts';
+
+/** States each direct dependency that is in trouble or has just been, and each indirect one that no local instance serves. */
+export function* findingDependencyFacts(
+  scene: Scene,
+  verdicts: Verdicts,
+  known: readonly FoundFact[],
+): Sliced<FoundFact[]> {
+  const own = metadataOf(scene);
+  const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
+  const names = new Set(direct);
+  const namesByWords = new Map<string, string[]>();
+  const beginnings = beginningsOf(known);
+  const outages: FoundFact[] = [];
+  for (const name of names) {
+    if (slice.isOver(longStep)) yield;
+    const [first] = scene.catalog.service(name)?.headers() ?? [];
+    for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
+    if (name === scene.service) continue;
+    const whole = yield* verdicts.judgingOnce(name);
+    const verdict = own?.environment ? verdictIn(whole, own.environment) : verdictFor(undefined, whole);
+    const subject = { service: name, verdict, history: scene.history };
+    const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
+    outages.push(...ended);
+    const words =
+      troubleText(verdict, whole, direct.has(name)) ||
+      (direct.has(name) && ended.length === 0 && recentFailureText(scene, name, verdict));
+    const isKnown =
+      verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
+    if (words && !isKnown) append(namesByWords, words, name);
+  }
+  const states = [...namesByWords].slice(0, maxReasons).map(
+    ([words, all]): FoundFact => ({
+      kind: 'dependency',
+      subject: all[0] ?? '',
+      text: all.length > 1 ? `Its dependencies ${listOf(all)} are ${words}.` : `Its dependency ${all[0]} is ${words}.`,
+    }),
+  );
+  return [...states, ...outages.slice(0, maxReasons)];
+}
+
+function troubleText(verdict: Verdict, whole: Verdict, isDirect: boolean): string | null {
+  const isOut = !serves(verdict) || verdict.region !== undefined;
+  return isOut || (isDirect && verdict.needs_attention) ? verdictText({ ...verdict, others: verdictsOf(whole) }) : null;
+}
+
+function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefined {
+  const latest = events.at(-1)?.instance.registration.metadata;
+  for (const { registration } of latest ? [] : (listed?.headers() ?? []))
+    if (covers(registration.metadata.environment)) return registration.metadata;
+  return latest;
+}
+
+function recentFailureText({ rosters, nowMs }: Scene, name: string, verdict: Verdict): string | null {
+  const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
+  const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
+  return failedMs > nowMs - shortlyMs ? `up, after a failure at ${timeOf(failedMs)}` : null;
+}

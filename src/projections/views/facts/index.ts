@@ -1,0 +1,153 @@
+/*
+ * Lists the current facts about a service. `why`, the overview, `status`, the web UI and the tools for AI agents all render
+ * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
+ */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import {
+  type EnvironmentVerdict,
+  expectAdvice,
+  namedEnvironmentOf,
+  stateText,
+  type Verdict,
+  verdictFor,
+  verdictsOf,
+} from '../../../shared/model/verdict.ts';
+import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { isFlapping } from '../../roster/crash-loops.ts';
+import { graceMs } from '../../roster/roster.ts';
+import { concernsRosters } from '../../roster/rosters.ts';
+import { describingMinimum } from '../minimums.ts';
+import type { Records, Verdicts } from '../verdict/index.ts';
+import { scopesOf } from '../verdict/scopes.ts';
+import { rosterIn } from '../verdict/shortage.ts';
+import { tallying } from '../verdict/tally.ts';
+import { findingCallFacts } from './calls.ts';
+import { beginningsOf, findingForeignChanges, findingMoveAway, findingOwnChanges } from './changes.ts';
+import { findingDependencyFacts } from './dependencies.ts';
+import { Hosts } from './hosts.ts';
+import { findingInstanceFacts } from './instances.ts';
+import { maxReasons } from './reasons.ts';
+import { findingRelease } from './release.ts';
+import type { FoundFact, Scene } from './scene.ts';
+import { findingTrafficFacts } from './traffic.ts';
+
+/** The overview lists the facts of a hundred services, and reads at most this many events of each. */
+const maxEvents = 300;
+
+/** Lists the facts about many services of one state, and shares the work that they have in common. */
+export class Facts {
+  readonly hosts: Hosts;
+  readonly #records: Records;
+  readonly #verdicts: Verdicts;
+
+  constructor(records: Records, verdicts: Verdicts) {
+    this.hosts = new Hosts(records);
+    this.#records = records;
+    this.#verdicts = verdicts;
+  }
+
+  /**
+   * Returns the facts of the verdict's first environment in the order of their kinds, and then those of its others.
+   * @param events the events of the service with the oldest first, if the caller has more of them than the memory holds
+   */
+  *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<FoundFact[]> {
+    const known = events ?? (yield* this.#readingEvents(service));
+    const all: FoundFact[] = [];
+    for (const [at, each] of verdictsOf(verdict).entries()) {
+      // A service can have a hundred previews, and none of them explains its alarm.
+      if (verdict.needs_attention && isPreview(each.environment)) continue;
+      const own = yield* this.#listingIn(yield* this.#preparing(service, each, known));
+      const where = each.environment ? `In ${each.environment}` : 'Without an environment';
+      const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);
+      if (isStated) own.unshift({ kind: 'environment', subject: service, text: `${where}, it is ${stateText(each)}.` });
+      all.push(...distinctFacts(own).map((fact) => ({ ...fact, environment: each.environment })));
+    }
+    return all;
+  }
+
+  /** Returns what has changed in other services shortly before the troubles of a service, which has this verdict. */
+  *listingChanges(services: readonly string[], own: Verdict, beginnings: readonly number[]): Sliced<FoundFact[]> {
+    const facts: FoundFact[] = [];
+    for (const service of beginnings.length > 0 ? services : []) {
+      const verdict = verdictFor(own, yield* this.#verdicts.judgingOnce(service));
+      const scene = yield* this.#preparing(service, verdict, yield* this.#readingEvents(service));
+      facts.push(...(yield* findingForeignChanges(scene, beginnings)));
+    }
+    return facts;
+  }
+
+  /** Returns whether instances have left the environment of a verdict for another one, and nothing has replaced them. */
+  *findingMoveAway(service: string, verdict: EnvironmentVerdict): Sliced<boolean> {
+    return yield* findingMoveAway(yield* this.#preparing(service, verdict, yield* this.#readingEvents(service)));
+  }
+
+  *#listingIn(scene: Scene): Sliced<FoundFact[]> {
+    const { service, listed, verdict, roster } = scene;
+    const instances = yield* findingInstanceFacts(scene);
+    const calls = yield* findingCallFacts(scene, yield* this.#verdicts.findingCalls(), instances);
+    const own = [...(yield* this.hosts.finding(scene, instances)), ...calls];
+    const ends = calls.flatMap(({ callers = [], service: called }) => [...callers, called ?? service]);
+    const others = [...new Set(ends)].filter((name) => name !== service).slice(0, 2 * maxReasons);
+    const minimum = yield* describingMinimum(service, listed, verdict, roster);
+    const facts: FoundFact[] = [
+      ...own,
+      ...(yield* findingRelease(scene, own)),
+      ...(yield* findingOwnChanges(scene, own)),
+      ...(yield* this.listingChanges(others, verdict, beginningsOf(own))),
+      ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
+      ...(yield* findingTrafficFacts(scene)),
+      ...(yield* findingDependencyFacts(scene, this.#verdicts, own)),
+      ...adviceOn(scene),
+    ];
+    return facts.sort((one, other) => serviceFactKinds.indexOf(one.kind) - serviceFactKinds.indexOf(other.kind));
+  }
+
+  *#readingEvents(service: string): Sliced<RegistryEvent[]> {
+    const events: RegistryEvent[] = [];
+    for (const event of this.#records.history.ofService(service)) {
+      if (slice.isOver()) yield;
+      if (concernsRosters(eventHeaderOf(event)) && events.push(event) === maxEvents) break;
+    }
+    return events.reverse();
+  }
+
+  *#preparing(service: string, verdict: EnvironmentVerdict, all: readonly RegistryEvent[]): Sliced<Scene> {
+    const { catalog, rosters } = this.#records;
+    const listed = catalog.service(service);
+    const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());
+    const covers = scope?.covers ?? (() => true);
+    const roster = rosterIn(rosters.of(service), verdict);
+    const events: RegistryEvent[] = [];
+    for (const event of all) {
+      if (slice.isOver()) yield;
+      if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) events.push(event);
+    }
+    return { ...this.#records, service, verdict, covers, listed, roster, events, allEvents: all };
+  }
+}
+
+/** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
+function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
+  const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + graceMs <= nowMs);
+  const text = isSettled && !roster?.failureSeries.some(isFlapping) && expectAdvice(service, verdict);
+  return text ? [{ kind: 'advice', subject: service, text }] : [];
+}
+
+/** Returns a fact in the form of the API. */
+export function toServiceFact({
+  atMs,
+  untilMs,
+  losses: _,
+  release: _release,
+  path: _path,
+  ...fact
+}: FoundFact): ServiceFact {
+  const [at, until] = [atMs, untilMs].map((ms) => (ms ? formatTimestamp(Math.round(ms)) : undefined));
+  const fields = Object.entries({ ...fact, at, until }).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(fields) as unknown as ServiceFact;
+}

@@ -1,0 +1,206 @@
+/** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
+import { conditionOf, isServing } from '../../../shared/model/traffic.ts';
+import { failureText, vacancyText } from '../../../shared/model/verdict.ts';
+import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
+import { isFlapping, type Series } from '../../roster/crash-loops.ts';
+import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
+import { absenceOf } from '../verdict/failure.ts';
+import { grouping } from '../verdict/shortage.ts';
+import {
+  changesVersion,
+  isCrash,
+  isFailureKind,
+  kindOfChange,
+  kindOfState,
+  type Loss,
+  switchingMs,
+} from '../why/losses.ts';
+import { labelOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { describingLosses, maxReasons } from './reasons.ts';
+import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
+
+export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
+  const { listed, covers, verdict, roster } = scene;
+  const beginnings = yield* findingBeginnings(scene.events);
+  const losses: Loss[] = [];
+  const warned = new Map<string, Instance[]>();
+  for (const header of listed?.sortedHeaders(true) ?? []) {
+    if (slice.isOver()) yield;
+    const hasWarning = conditionOf(header).health === 'warning';
+    if ((isServing(header) && !hasWarning) || !covers(header.registration.metadata.environment)) continue;
+    const instance = instanceOf(header);
+    losses.push(...lossesOfListed(instance, scene, beginnings));
+    const output = instance.checks?.find(({ status }) => status === 'warning')?.output ?? '';
+    if (hasWarning && !warned.get(output)?.push(instance)) warned.set(output, [instance]);
+  }
+  const forgotten: Vacancy[] = [];
+  for (const vacancy of verdict.vacancies ? (roster?.vacancies.all() ?? []) : []) {
+    if (slice.isOver()) yield;
+    if (!isGone(vacancy.of) || !covers(vacancy.of.environment)) continue;
+    const loss = lossOfDeparted(vacancy, scene, beginnings);
+    if (loss) losses.push(loss);
+    else forgotten.push(vacancy);
+  }
+  const earlier = yield* findingEarlierFailures(scene.events, scene.nowMs, losses);
+  return [
+    ...(yield* describingLosses(scene, losses, earlier)),
+    ...factsOfSilentStarts(losses),
+    ...(yield* describingForgotten(forgotten)),
+    ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
+    ...(warned.size > maxReasons ? [factOfWarning('', [...warned.values()].slice(maxReasons).flat())] : []),
+    ...factsOfRestarts(scene, [...losses, ...earlier]),
+  ];
+}
+
+/** Maps an id and a kind of loss to the latest event with which that instance began such a loss. */
+type Beginnings = ReadonlyMap<string, RegistryEvent>;
+
+function* findingBeginnings(events: readonly RegistryEvent[]): Sliced<Beginnings> {
+  const beginnings = new Map<string, RegistryEvent>();
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    const { instance, previous } = event;
+    const { id } = instance.registration;
+    const kind = kindOfChange(event);
+    if (!instance.maintenance?.draining) beginnings.delete(`${id} drain`);
+    else if (previous && !previous.maintenance?.draining) beginnings.set(`${id} drain`, event);
+    if (kind && kind !== 'drain' && kind !== (previous && kindOfState(previous)))
+      beginnings.set(`${id} ${kind}`, event);
+    beginnings.set(id, event);
+  }
+  return beginnings;
+}
+
+/** A drained instance that has failed has two losses. */
+function lossesOfListed(instance: Instance, { roster }: Scene, beginnings: Beginnings): Loss[] {
+  const { id } = instance.registration;
+  const kinds = new Set([kindOfState(instance), instance.maintenance?.draining ? ('drain' as const) : null]);
+  const isStart = (roster?.vacancies.get(id) ?? roster?.starters.get(id))?.of.fate === 'starting';
+  return [...kinds].flatMap((kind) =>
+    kind ? { kind, instance, event: beginnings.get(`${id} ${kind}`), release: undefined, isStart } : [],
+  );
+}
+
+function lossOfDeparted(vacancy: Vacancy, { history }: Scene, beginnings: Beginnings): Loss | undefined {
+  const { of } = vacancy;
+  const isInMemory = of.revision > history.startRevision && of.revision <= history.lastRevision;
+  const event = beginnings.get(of.id) ?? (isInMemory ? history.localAt(of.revision) : null);
+  if (event?.revision !== of.revision || event.instance.registration.id !== of.id) return undefined;
+  // An instance that has moved to another environment has left this one.
+  const hasMoved = event.type !== 'deregistered' && event.type !== 'expired';
+  return {
+    kind: hasMoved ? 'stop' : (kindOfChange(event) ?? 'stop'),
+    instance: event.instance,
+    event,
+    release: undefined,
+    awaited: absenceOf(vacancy)?.kind,
+  };
+}
+
+/** Returns the failures of the last hour that are not among the current losses, oldest first. */
+export function* findingEarlierFailures(
+  events: readonly RegistryEvent[],
+  nowMs: number,
+  current: readonly Loss[],
+): Sliced<Loss[]> {
+  const failures: Loss[] = [];
+  const unexplained = new Map(
+    current.flatMap((loss) => (isFailureKind(loss.kind) ? [[loss.instance.leaseId, loss]] : [])),
+  );
+  const switchedMs = new Map<string, number>();
+  for (const event of events.toReversed()) {
+    if (slice.isOver()) yield;
+    const { instance, previous, atMs } = event;
+    if (atMs <= nowMs - lapseMs) break;
+    if (atMs > nowMs) continue;
+    if (changesVersion(event)) switchedMs.set(instance.registration.id, atMs);
+    const kind = kindOfChange(event);
+    if (!kind || !isFailureKind(kind) || (kind !== 'crash' && !isServing(previous))) continue;
+    // The old process fails its check when it stops to make way for another version.
+    if (
+      kind === 'check' &&
+      (switchedMs.get(instance.registration.id) ?? Number.POSITIVE_INFINITY) - atMs <= switchingMs
+    )
+      continue;
+    if (unexplained.get(instance.leaseId)?.kind === kind) unexplained.delete(instance.leaseId);
+    else failures.push({ kind, instance, event, release: undefined });
+  }
+  return failures.reverse();
+}
+
+/** The roster knows the departures whose events this member lacks, and the places that `expect` has added. */
+function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]> {
+  return (yield* grouping(vacancies)).map((group) => {
+    const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
+    const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
+    const own = vacancies.filter(({ kind, of }) => kind === group.kind && of.fate === group.fate);
+    const named = group.instance
+      ? subjectOf(own.map(({ of }) => of.label ?? of.id).sort())
+      : `${group.count} instances`;
+    const clause = [
+      (group.count > 1 || !failure) && vacancyText(group, 'instance').replace(/^\d+ instances/, () => named),
+      failure && `instance ${failureText(failure)}`,
+    ]
+      .filter(Boolean)
+      .join('; for example, ');
+    const subject = group.label ?? group.instance ?? '';
+    return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
+  });
+}
+
+/** The sentence on a silence covers old and new instances alike. */
+function factsOfSilentStarts(losses: readonly Loss[]): FoundFact[] {
+  const labels = losses.flatMap(({ kind, isStart, instance }) =>
+    isStart && kind === 'heartbeats' ? labelOf(instance) : [],
+  );
+  return labels[0] ? [{ kind: 'loss', subject: labels[0], text: `${subjectOf(labels)} had not become ready.` }] : [];
+}
+
+function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {
+  const labels = instances.map(labelOf);
+  const atMs = instances[0]?.checks?.find(({ status }) => status === 'warning')?.sinceMs;
+  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}.`;
+  return { kind: 'warning', subject: labels[0] ?? '', atMs, text };
+}
+
+/** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
+function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): FoundFact[] {
+  const all = roster?.failureSeries.filter(({ environment }) => covers(environment)) ?? [];
+  const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
+  const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
+  const hasRestarted = (id: string, atMs: number): boolean =>
+    starts.some((each) => each.instance.registration.id === id && each.atMs >= atMs);
+  const unstated = all.flatMap((series) =>
+    series.failures.flatMap((each) => (statedMs.has(each.atMs) ? [] : { ...each, isOfLoop: isFlapping(series) })),
+  );
+  const ends = unstated.filter(({ id, atMs }) => hasRestarted(id, atMs));
+  const others = unstated.filter((each) => each.isOfLoop && !ends.includes(each));
+  const facts = [
+    ...factsOfSeries(ends, 'new_registration', 'restarted'),
+    ...factsOfSeries(others, 'repeated_failures', 'failed'),
+  ];
+  const loops = all.filter(isFlapping);
+  // The verdict `flapping` says the same.
+  if (loops.length === 0 || verdict.state === 'flapping') return facts;
+  // A process that misses its heartbeats again and again has not ended, let alone crashed.
+  const crashes = new Set(events.filter(isCrash).map(({ instance, atMs }) => `${instance.registration.id} ${atMs}`));
+  const failures = loops.flatMap((series) => series.failures);
+  const atMs = Math.min(...loops.map(({ sinceMs }) => sinceMs));
+  const claim = failures.every(({ id, atMs }) => crashes.has(`${id} ${atMs}`))
+    ? ({ seen: 'crash_loop', text: `A crash loop began at ${timeOf(atMs)}.` } as const)
+    : ({ seen: 'repeated_failures', text: `A series of failures began at ${timeOf(atMs)}.` } as const);
+  return [
+    ...facts,
+    { kind: 'restart', subject: service, atMs, ...aboutInstances(failures.map(({ id }) => id)), ...claim },
+  ];
+}
+
+function factsOfSeries(failures: Series['failures'], seen: FoundFact['seen'], verb: string): FoundFact[] {
+  const ids = [...new Set(failures.map(({ id }) => id))].sort();
+  const text = `${subjectOf(ids)} ${verb} ${failures.length === 1 ? 'once' : `${failures.length} times`} in the last 15 minutes.`;
+  const atMs = Math.max(...failures.map((each) => each.atMs));
+  return ids[0] ? [{ kind: 'restart', seen, subject: ids[0], ...aboutInstances(ids), atMs, text }] : [];
+}

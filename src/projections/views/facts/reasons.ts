@@ -1,0 +1,133 @@
+/** Puts losses into words, with one sentence for each distinct reason. */
+
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { noRefusals } from '../../../shared/model/causes/refused-heartbeats.ts';
+import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import { ownClauseOf, refusalOf } from '../why/causes.ts';
+import { isFailureKind, type Loss } from '../why/losses.ts';
+import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
+import { counted, labelOf, listOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
+
+/** The instances with further reasons are only named. */
+export const maxReasons = 5;
+
+type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
+
+/** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
+export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
+  if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
+  return (
+    nodeDrainOf(withoutSender(loss), catalog) ??
+    `${ownClauseOf(withoutSender(loss), refusals, ['', ''])}${sequelOf(loss, true)}`
+  );
+}
+
+/** Equal events are one reason, whoever sent them. Only a source is part of the reason. */
+function withoutSender(loss: Loss): Loss {
+  const { event, instance } = loss;
+  if (!event?.actor || event.actor === `source ${instance.registration.source}`) return loss;
+  const { type, revision, atMs, previous, reason } = event;
+  return { ...loss, event: { type, revision, atMs, instance: event.instance, previous, reason } };
+}
+
+/** @param earlier the failures that are over, oldest first */
+export function* describingLosses(
+  sources: Sources,
+  current: readonly Loss[],
+  earlier: readonly Loss[],
+): Sliced<FoundFact[]> {
+  const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
+  const rest: Loss[] = [];
+  // Failures come before planned work, because they may not all get a sentence.
+  const ordered = current.toSorted((one, other) => Number(isFailureKind(other.kind)) - Number(isFailureKind(one.kind)));
+  for (const [at, loss] of [...ordered, ...earlier.toReversed()].entries()) {
+    if (slice.isOver(longStep / 4)) yield;
+    const key = reasonKeyOf(loss, sources);
+    if (!groups.has(key) && groups.size < maxReasons) groups.set(key, { now: [], before: [] });
+    if (at < current.length) (groups.get(key)?.now ?? rest).push(loss);
+    else groups.get(key)?.before.push(loss);
+  }
+  const facts = [...groups.values()].map(({ now, before }) => factOfReason(sources, now, before));
+  const labels = labelsOf(rest);
+  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'are' : 'is'} not serving either.`;
+  return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], text, losses: rest }] : facts;
+}
+
+function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): FoundFact {
+  const losses = now.length > 0 ? now : before;
+  const latest = losses.reduce((one, other) => (timeOfLoss(other) > timeOfLoss(one) ? other : one));
+  const [labels, atMs] = [labelsOf(losses), timeOfLoss(latest)];
+  const clause = clauseOfAll(sources, latest, losses);
+  const isOfNode = now.length > 0 && nodeClauseOf(latest) !== undefined;
+  const fact = {
+    subject: (isOfNode ? nodeNameOf(latest.instance.registration) : labels[0]) ?? '',
+    atMs,
+    seen: latest.kind,
+    ...aboutInstances(losses.map(({ instance }) => instance.registration.id)),
+    losses: [...now, ...before],
+  };
+  if (now.length === 0) {
+    const times = before.length > labels.length ? `, ${before.length} times in the last hour` : '';
+    // The clause on missing heartbeats has a time of its own.
+    const when =
+      latest.kind === 'heartbeats' && !nodeClauseOf(latest)
+        ? 'Earlier'
+        : `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
+    return { ...fact, kind: 'restart', text: `${when}, ${clause}${times}.` };
+  }
+  const earlier = labelsOf(before);
+  const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;
+  const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ` : '';
+  const times = before.length > 0 ? `, after ${counted(before.length, 'such failure')}${whose} in the last hour` : '';
+  const text = sentence(when + clause + sequelOf(latest, labels.length > 1) + times) + adviceOnRefusal(latest, sources);
+  return { ...fact, kind: isOfNode ? 'node' : 'loss', text };
+}
+
+/** Says what the roster adds to the reason of a loss. */
+function sequelOf({ kind, instance, isStart, awaited, end }: Loss, isPlural: boolean): string {
+  if (awaited)
+    return `, and ${isPlural ? 'have' : 'has'} not returned from ${awaited === 'reboot' ? 'the reboot of the host' : 'the restart'}`;
+  if (kind === 'stop' && instance.maintenance?.draining) return ' during a drain';
+  const isUnready = isStart && !end && (kind === 'check' || kind === 'reported' || kind === 'unchecked');
+  return isUnready ? `, so ${isPlural ? 'they are' : 'it is'} not ready yet` : '';
+}
+
+/** Returns one clause for losses that have the same reason. */
+export function clauseOfAll(
+  { refusals = noRefusals, catalog }: Sources,
+  latest: Loss,
+  losses: readonly Loss[],
+): string {
+  const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
+  const labels = labelsOf(losses);
+  const told = losses.every(({ event }) => event?.actor === latest.event?.actor) ? latest : withoutSender(latest);
+  const nodeDrain = nodeDrainOf(told, catalog);
+  if (nodeDrain) return `${nodeDrain}, with ${subjectOf(labels).replace('I', 'i')}`;
+  if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
+    return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
+  // The clause on missing heartbeats has one time, which must be true of all instances.
+  const lastHeard = losses.reduce((one, other) =>
+    other.instance.lastHeartbeatMs > one.instance.lastHeartbeatMs ? other : one,
+  );
+  return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : told, refusals, labels);
+}
+
+function nodeDrainOf({ kind, instance, event }: Loss, catalog: Sources['catalog']): string | undefined {
+  return kind === 'drain' && catalog ? maintenanceClauseOf(catalog, instance, event) : undefined;
+}
+
+function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): string {
+  const refusal = refusalOf(loss, refusals);
+  if (!refusal) return '';
+  const last = `The last accepted one came at ${timeOf(loss.instance.lastHeartbeatMs)}.`;
+  return ` ${last} If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`;
+}
+
+function labelsOf(losses: readonly Loss[]): string[] {
+  return [...new Set(losses.map(({ instance }) => labelOf(instance)))].sort();
+}
+
+function timeOfLoss({ kind, event, instance }: Loss): number {
+  return event?.atMs ?? (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? 0;
+}

@@ -1,0 +1,38 @@
+import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { Roster } from '../../roster/roster.ts';
+import { maxNames } from '../verdict/call-texts.ts';
+import type { Records } from '../verdict/index.ts';
+import type { Loss, Release } from '../why/losses.ts';
+import type { Covers } from '../why/past-rosters.ts';
+
+/** A service in the environment of one verdict. */
+export interface Scene extends Records {
+  readonly service: string;
+  readonly verdict: EnvironmentVerdict;
+  readonly covers: Covers;
+  readonly listed: ListedService | undefined;
+  readonly roster: Roster | undefined;
+  /** The latest events of the covered instances, oldest first. */
+  readonly events: readonly RegistryEvent[];
+  /** The same for the instances of all environments. */
+  readonly allEvents: readonly RegistryEvent[];
+}
+
+/** A fact with the evidence from which `why` judges causes. */
+export interface FoundFact extends Omit<ServiceFact, 'at' | 'until'> {
+  readonly atMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+  /** The losses that the fact states. For a node, these are the losses that its failure can explain. */
+  readonly losses?: readonly Loss[];
+  readonly release?: Release;
+  /** The services through which failing calls lead from this service to the one that the fact is about. */
+  readonly path?: readonly string[];
+}
+
+export function aboutInstances(ids: readonly string[]): Pick<ServiceFact, 'instances' | 'instances_total'> {
+  const all = [...new Set(ids)].sort();
+  return all.length > 0 ? { instances: all.slice(0, maxNames), instances_total: all.length } : {};
+}

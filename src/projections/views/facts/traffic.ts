@@ -1,0 +1,108 @@
+/** Finds the facts that decide which instances the clients get, apart from the instances' own failures. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { shortLine } from '../../../shared/base/text/printable.ts';
+import { latestSilenceIn } from '../../../shared/model/causes/cluster-events.ts';
+import { maxReasonCharacters } from '../../../shared/model/causes/reasons.ts';
+import { hasNoAddress, noAddressReasonKey } from '../../../shared/model/consul/meta.ts';
+import { addressOf } from '../../../shared/model/drains/addresses.ts';
+import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { Unserved } from '../../../shared/model/overview.ts';
+import { assumedEnvironment } from '../../../shared/model/records.ts';
+import { reachedAmong } from '../../../shared/model/selector/reach.ts';
+import { interfaceNames, isServing, isTakenAsUp, type TrafficInterface } from '../../../shared/model/traffic.ts';
+import { lapseMs } from '../../roster/roster.ts';
+import { append } from '../verdict/calls.ts';
+import { tallying } from '../verdict/tally.ts';
+import { isGap } from '../why/causes.ts';
+import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
+import { maxReasons } from './reasons.ts';
+import type { FoundFact, Scene } from './scene.ts';
+
+export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
+  const { catalog, service, verdict } = scene;
+  const { state, region, unserved, drained = [] } = verdict;
+  const overdue = drained.filter((each) => each.overdue).map(({ label }) => label);
+  const dependents = state === 'missing' ? [...(catalog.dependents.of(service) ?? [])].sort() : [];
+  const texts = [
+    overdue.length > 0 &&
+      `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
+    unserved && unservedSentenceOf(unserved),
+    region !== undefined && (yield* describingRegions(scene, region)),
+    dependents.length > 0 && `It is needed by ${listOf(dependents)}.`,
+    ...(yield* describingListed(scene)),
+    ...(yield* describingSharedIds(scene)),
+  ];
+  return texts.flatMap((text): FoundFact[] => (text ? [{ kind: 'traffic', subject: service, text }] : []));
+}
+
+function unservedSentenceOf({ interfaces, states }: Unserved): string {
+  const names = interfaces.map((each) => interfaceNames[each as TrafficInterface] ?? each);
+  return `No instance in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)} is returned by ${listOf(names)}.`;
+}
+
+function* describingRegions(
+  { copies, service, verdict: { state, environment } }: Scene,
+  region: string,
+): Sliced<string> {
+  if (state === 'down') return `The copy from the region ${region} has only failed instances, so ask that region why.`;
+  if (state === 'unknown')
+    return `Nothing confirms the copy from the region ${region}. "chora-manifest sources" shows the state of its source.`;
+  const regions = new Set([region]);
+  for (const [name, catalog] of copies?.all() ?? []) {
+    const copied = catalog.service(service);
+    const reached = reachedAmong(
+      copied ? [...(yield* tallying(copied))] : [],
+      environment ?? assumedEnvironment,
+      ([key]) => key,
+    );
+    if (reached.some(([, { serving }]) => serving > 0)) regions.add(name);
+  }
+  const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
+  return `Clients find it in ${where} if they ask for the nearest region.`;
+}
+
+/** Names the instances without an address, with the reasons that their agents have recorded, and the presumed instances. */
+function* describingListed({ listed, covers, clusterEvents = [] }: Scene): Sliced<string[]> {
+  const byReason = new Map<string, string[]>();
+  let hasPresumed = false;
+  for (const instance of listed?.instances() ?? []) {
+    if (slice.isOver()) yield;
+    const { compat, metadata } = instance.registration;
+    if (!covers(metadata.environment)) continue;
+    hasPresumed ||= instance.presumed !== undefined && isServing(instance) && isTakenAsUp(instance);
+    const meta = compat?.consul?.meta;
+    if (meta && hasNoAddress(meta)) append(byReason, meta[noAddressReasonKey] ?? '', labelOf(instance));
+  }
+  const sentences = [...byReason].slice(0, maxReasons).map(([reason, labels]) => {
+    const because = reason && `, because ${shortLine(reason, maxReasonCharacters)}`;
+    return `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} no address${because}.`;
+  });
+  const isAfterSilence =
+    (latestSilenceIn(clusterEvents)?.begin.number ?? 0) > (clusterEvents.findLast(isGap)?.number ?? 0);
+  const since = isAfterSilence ? 'the mass silence began' : 'the registry restarted';
+  return hasPresumed
+    ? [...sentences, `Instances that were not observed since ${since} are presumed to be up.`]
+    : sentences;
+}
+
+/** Names the ids that a process at another address took from a serving instance. */
+function* describingSharedIds({ events, nowMs }: Scene): Sliced<string[]> {
+  const byId = new Map<string, Set<string>>();
+  for (const { instance, previous, atMs } of events) {
+    if (slice.isOver()) yield;
+    if (!previous || previous.leaseId === instance.leaseId || !isServing(previous) || atMs <= nowMs - lapseMs) continue;
+    const [before, after] = [previous, instance].map(({ registration }) => addressOf(registration));
+    const { id, source } = instance.registration;
+    // A host agent or a source gives each process its own id, so another address there is only a move.
+    if (source !== undefined || nodeNameOf(instance.registration) !== undefined) continue;
+    if (before && after && before !== after)
+      byId.set(id, (byId.get(id) ?? new Set<string>()).add(quoted(before)).add(quoted(after)));
+  }
+  return [...byId]
+    .slice(-maxReasons)
+    .map(
+      ([id, addresses]) =>
+        `The addresses ${listOf([...addresses])} registered in turn with the id ${id}. If several processes use this id, only one gets traffic, so give each of them its own.`,
+    );
+}

@@ -1,0 +1,121 @@
+import { type Sliced, slice, sorting } from '../../shared/base/slices.ts';
+import { TopN } from '../../shared/base/top-n.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
+import type { FailedRegion } from '../../shared/model/overview.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import type { LocalEvents } from '../history/local-events.ts';
+import { unhealthySince } from '../roster/failures.ts';
+import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
+
+const maxRegions = 10;
+
+/**
+ * A region counts as failed only if this many services are affected. One failed service and its dependent say nothing
+ * about the region.
+ */
+const minServices = 3;
+
+/**
+ * A region counts as failed if its share of surviving instances is at most this fraction of the share in the other
+ * regions.
+ */
+const greatestShareOfOthers = 1 / 2;
+
+type FailureKind = 'unhealthy' | 'expired';
+
+interface Failures {
+  unhealthy: number;
+  expired: number;
+  readonly services: Set<string>;
+  /** When each instance became unhealthy. */
+  readonly timesMs: number[];
+}
+
+/**
+ * Finds the regions in which most instances have failed while the other regions do better. Call `add` for each service
+ * that has a failed instance, and then `finding`.
+ */
+export class FailedRegions {
+  readonly #failures = new Map<string, Failures>();
+  readonly #history: LocalEvents;
+
+  constructor(history: LocalEvents) {
+    this.#history = history;
+  }
+
+  /** @param expired the expiries of the service's instances that were not replaced */
+  *add(service: ListedService | undefined, expired: readonly RegistryEvent[]): Sliced<void> {
+    let recorded: ReadonlyMap<number, number> | undefined;
+    for (const [instance, kind] of failuresOf(service, expired)) {
+      if (slice.isOver()) yield;
+      if (kind === null) continue;
+      const { name, source, metadata } = instance.registration;
+      // Only the history knows when the instance of a source failed.
+      const needsHistory = source !== undefined && metadata.region !== undefined;
+      if (needsHistory) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
+      this.#add(instance, kind, (needsHistory && recorded?.get(instance.leaseId)) || unhealthySince(instance));
+    }
+  }
+
+  #add(instance: Instance, kind: FailureKind, failedMs: number): void {
+    const { name, metadata } = instance.registration;
+    if (metadata.region === undefined || isPreview(metadata.environment)) return;
+    const failures = this.#failures.get(metadata.region) ?? {
+      unhealthy: 0,
+      expired: 0,
+      services: new Set(),
+      timesMs: [],
+    };
+    failures[kind]++;
+    failures.services.add(name);
+    failures.timesMs.push(failedMs);
+    this.#failures.set(metadata.region, failures);
+  }
+
+  /** Returns the failed regions. The region with the most failed instances comes first. */
+  *finding(catalog: ReadonlyCatalog, nowMs: number): Sliced<readonly FailedRegion[]> {
+    const failed = new TopN<FailedRegion>(maxRegions, (one, other) => one.instances > other.instances);
+    if (this.#failures.size === 0) return failed.items;
+    let allLeft = 0;
+    for (const count of catalog.countsOfRegions()) {
+      if (slice.isOver()) yield;
+      allLeft += count;
+    }
+    let allFailed = 0;
+    for (const { unhealthy, expired } of this.#failures.values()) {
+      if (slice.isOver()) yield;
+      allLeft -= unhealthy;
+      allFailed += unhealthy + expired;
+    }
+    for (const [region, { unhealthy, expired, services, timesMs }] of this.#failures) {
+      if (slice.isOver()) yield;
+      const instances = unhealthy + expired;
+      const left = catalog.countIn(region) - unhealthy;
+      const leftElsewhere = allLeft - left;
+      const shareElsewhere = leftElsewhere / (leftElsewhere + allFailed - instances);
+      // The region is not the cause if there are no other regions, or if they do just as badly.
+      if (services.size < minServices || leftElsewhere === 0) continue;
+      if (left / (left + instances) > shareElsewhere * greatestShareOfOthers) continue;
+      // The start time is the median, because the first instance may have failed long before, for another reason.
+      const sorted = yield* sorting(timesMs, (one, other) => one - other);
+      const since = formatTimestamp(Math.round(Math.min(nowMs, sorted[Math.ceil(instances / 2) - 1] ?? nowMs)));
+      failed.take({ region, instances, instances_left: left, services: services.size, since });
+    }
+    return failed.items;
+  }
+}
+
+/** Also yields the instances that have not failed, with `null`, so that the caller can pause in a large service. */
+function* failuresOf(
+  service: ListedService | undefined,
+  expired: readonly RegistryEvent[],
+): Iterable<readonly [Instance, FailureKind] | readonly [InstanceHeader, null]> {
+  for (const { instance } of expired) yield [instance, 'expired'];
+  if (!service?.counts.unhealthy) return;
+  for (const row of service.headers()) yield row.status === 'unhealthy' ? [instanceOf(row), 'unhealthy'] : [row, null];
+}

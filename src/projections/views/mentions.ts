@@ -1,0 +1,160 @@
+/** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
+
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { TopN } from '../../shared/base/top-n.ts';
+import { clashText } from '../../shared/model/consul/spellings.ts';
+import {
+  type Drained,
+  drainedInstanceOf,
+  isListedBefore,
+  maxDrained,
+} from '../../shared/model/drains/drained-instance.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import { holdersOf } from '../../shared/model/maintenance.ts';
+import { membersService } from '../../shared/model/members-service.ts';
+import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
+import type { Overview, ServiceNote } from '../../shared/model/overview.ts';
+import { assumedEnvironment } from '../../shared/model/records.ts';
+import {
+  type EnvironmentVerdict,
+  servingText,
+  type Verdict,
+  verdictsOutsidePreviews,
+} from '../../shared/model/verdict.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { isGone, isLost, type Roster } from '../roster/roster.ts';
+import type { Facts } from './facts/index.ts';
+import { describingMinimum } from './minimums.ts';
+import type { CallFinding } from './verdict/calls.ts';
+import { rosterIn } from './verdict/shortage.ts';
+
+const maxNotes = 10;
+
+type Lists = 'drained_instances' | 'minimum_notes' | 'service_notes' | 'vanished_services';
+type Fields = Lists | `${Lists}_total` | 'instances_lost';
+
+/** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
+const severalFailures = 3;
+
+/** The line of the called service states the failures below an alarm, and the problem of a caller states its shortage. */
+const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers_some', 'unsent']);
+
+interface Noted {
+  readonly service: string;
+  readonly verdict: EnvironmentVerdict;
+}
+
+const keyOf = ({ service, verdict }: Noted): string => `${service} ${verdict.environment}`;
+const isBefore = (one: Noted, other: Noted): boolean => keyOf(one) < keyOf(other);
+
+export class Mentions {
+  readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
+  readonly #notes = new TopN<Noted>(maxNotes, isBefore);
+  readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
+  readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
+  readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
+  readonly #facts: Facts;
+  #lost = 0;
+
+  constructor(facts: Facts) {
+    this.#facts = facts;
+  }
+
+  /** @param findings what callers have reported about the service, and what it has reported itself */
+  *adding(
+    service: string,
+    whole: Verdict,
+    rosters: readonly Roster[],
+    findings: readonly CallFinding[] = [],
+  ): Sliced<void> {
+    for (const verdict of verdictsOutsidePreviews(whole)) {
+      const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
+      const isMissed = vanished || (needs_attention && serving === 0);
+      for (const group of vacancies)
+        if (isGone(group) && (isMissed || (needs_attention && group.kind !== 'planned'))) this.#lost += group.count;
+      if (needs_attention) continue;
+      const hasFailingCalls = findings.some(
+        (each) => !unmentioned.has(each.role) && (each.environment ?? assumedEnvironment) === environment,
+      );
+      const hasMoved =
+        !vanished && whole.others && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
+      if (vanished) this.#vanished.take({ service, verdict });
+      // Members have a report of their own.
+      else if (
+        service !== membersService &&
+        (hasFailingCalls || hasMoved || isNotable(verdict, rosterIn(rosters, verdict)))
+      )
+        this.#notes.take({ service, verdict });
+    }
+  }
+
+  /** The services that are below their minimum come first. */
+  *addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
+    for (const verdict of listed.declaresMinimum ? verdictsOutsidePreviews(whole) : []) {
+      const { environment, serving, counting = serving, min_up = 0 } = verdict;
+      const text = yield* describingMinimum(listed.name, listed, verdict, rosterIn(rosters, verdict));
+      const key = `${counting < min_up ? 0 : 1} ${listed.name} ${environment}`;
+      if (text) this.#minimums.take({ key, note: { service: listed.name, ...(environment && { environment }), text } });
+    }
+  }
+
+  addClash(listed: ListedService): void {
+    const spellings = listed.clashingSpellings();
+    if (spellings) this.#clashes.take({ service: listed.name, text: clashText(listed.name, spellings) });
+  }
+
+  *addingDrains(listed: ListedService): Sliced<void> {
+    // Nodes and members have reports of their own.
+    if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
+    for (const { registration, maintenance } of listed.headers()) {
+      const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
+      if (isOwn && !isPreview(registration.metadata.environment))
+        this.#drained.take({ registration: unpackRegistration(registration), maintenance });
+      if (slice.isOver()) yield;
+    }
+  }
+
+  *describing(nowMs: number): Sliced<Pick<Overview, Fields>> {
+    const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
+    const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
+    const service_notes = [...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items]
+      .slice(0, maxNotes)
+      .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
+    const service_notes_total = this.#notes.total + this.#clashes.total;
+    const minimum_notes = this.#minimums.items.map(({ note }) => note);
+    return {
+      ...(this.#minimums.total > 0 && { minimum_notes, minimum_notes_total: this.#minimums.total }),
+      ...(this.#lost > 0 && { instances_lost: this.#lost }),
+      ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
+      ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),
+      ...(service_notes_total > 0 && { service_notes, service_notes_total }),
+    };
+  }
+}
+
+/** Drains have lines of their own, so a loss counts only if something else has contributed to it. */
+function isNotable(
+  { serving, served_before = 0, starting, failure, vacancies = [] }: EnvironmentVerdict,
+  roster?: Roster,
+): boolean {
+  const failures = roster?.failureSeries.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
+  const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
+  const isFinishedJob = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
+  return Boolean(starting || failure) || (!isFinishedJob && (isLarge || failures >= severalFailures));
+}
+
+function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceNote[]> {
+  const notes: ServiceNote[] = [];
+  for (const { service, verdict } of noted) {
+    const { environment, vanished } = verdict;
+    const subject = `${service}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
+    // The overview states these kinds in other fields, and the calls of other services with their problems.
+    const own = (yield* facts.listing(service, verdict)).filter(
+      ({ kind, path = [] }) => kind !== 'minimum' && kind !== 'silence' && path.length <= 2,
+    );
+    const text = [`${subject}: ${servingText(verdict)}.`, ...own.map((fact) => fact.text)].join(' ');
+    notes.push({ service, ...(environment && { environment }), text });
+  }
+  return notes;
+}

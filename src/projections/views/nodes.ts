@@ -1,0 +1,197 @@
+/**
+ * Decides when a node is the cause of a failure, and which nodes need attention. The nodes' own instances are
+ * reported only here: they give their own service no problem, so a dead host is no outage of that service.
+ */
+
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { TopN } from '../../shared/base/top-n.ts';
+import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
+import { keyOfNode } from '../../shared/model/compat.ts';
+import { unpackRegistration } from '../../shared/model/instance-header.ts';
+import type { Instance } from '../../shared/model/machine.ts';
+import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
+import {
+  isExternal,
+  isNodeInstance,
+  nodeNameOf,
+  nodeOfRecord,
+  silentSince,
+  standsForNodes,
+} from '../../shared/model/nodes/nodes.ts';
+import { type RefusedService, refusalText, refusedServicesOf } from '../../shared/model/nodes/refused-services.ts';
+import type { Overview } from '../../shared/model/overview.ts';
+import { isServing } from '../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { anyNodeNamed, nodesIn, serviceOfNodes } from '../../state/registry/catalog/node-instances.ts';
+import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
+import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
+import { graceMs } from '../roster/roster.ts';
+import { listOf, quoted, timeOf } from './why/sentences.ts';
+
+const maxNodeProblems = 10;
+
+/** A refused agent keeps asking, so a conflict is over when no member has refused it for this long. */
+const conflictMs = 120_000;
+
+/** Returns the instance that stands for the node of an instance. */
+export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
+  const node = nodeNameOf(registration);
+  return node === undefined ? undefined : anyNodeNamed(catalog, node);
+}
+
+/** Returns the overview's fields on nodes. They are absent while no node needs attention. */
+export function worstNodeProblems(
+  problems: readonly NodeProblem[],
+): Pick<Overview, 'node_problems' | 'node_problems_total'> {
+  const worst = new TopN<NodeProblem>(
+    maxNodeProblems,
+    (one, other) => one.services > other.services || (one.services === other.services && one.node < other.node),
+  );
+  for (const problem of problems) worst.take(problem);
+  return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+export function* listingNodeProblems(
+  catalog: ReadonlyCatalog,
+  refusals: Refusals | undefined,
+  nowMs: number,
+): Sliced<readonly NodeProblem[]> {
+  const agents = serviceOfNodes(catalog);
+  if (!agents) return [];
+  const losses = yield* countingLosses(catalog);
+  const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
+  const problems: NodeProblem[] = [];
+  const add = (
+    instance: Instance,
+    sinceMs: number,
+    details: Pick<NodeProblem, 'kind' | 'check' | 'claimed_from' | 'refusal'>,
+  ) => {
+    const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
+    // The other machine has the name once the first one has fallen silent.
+    if (node === undefined || address === undefined || address === details.claimed_from) return;
+    const services = details.kind === 'conflict' || details.kind === 'refused' ? 0 : (losses.get(node) ?? 0);
+    problems.push({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
+  };
+  for (const instance of agents.counts.unhealthy + losses.size > 0 ? agents.instances() : []) {
+    if (slice.isOver()) yield;
+    const node = nodeNameOf(instance.registration) ?? '';
+    const failedMs =
+      isServing(instance) && !isExternal(instance.registration) && (losses.get(node) ?? 0) > 1
+        ? yield* findingTotalFailure(catalog, node)
+        : null;
+    if (failedMs !== null) add(instance, failedMs, { kind: 'services' });
+    if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
+    const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
+    if (silentMs !== undefined)
+      add(instance, silentMs, { kind: 'heartbeats', ...refusedTokenOf(instance, silentMs, refusals) });
+    else if (check && failedNodeOf(instance) !== undefined)
+      add(instance, check.sinceMs, { kind: 'check', check: check.id });
+  }
+  for (const instance of agents.instances()) {
+    if (slice.isOver()) yield;
+    const refused = refusedServicesOf(instance.registration);
+    if (refused.length === 0 || silentSince(instance) !== undefined) continue;
+    add(instance, Math.min(...refused.map(({ since_ms }) => since_ms)), {
+      kind: 'refused',
+      refusal: refusalText(refused),
+    });
+  }
+  for (const { id, address, firstMs } of rivals) {
+    if (slice.isOver()) yield;
+    const instance = agents.find(id);
+    if (instance && silentSince(instance) === undefined)
+      add(instance, firstMs, { kind: 'conflict', claimed_from: address });
+  }
+  return problems;
+}
+
+function refusedTokenOf(
+  node: Instance,
+  silentMs: number,
+  refusals: Refusals | undefined,
+): Pick<NodeProblem, 'refusal'> {
+  const refused = refusals?.of(node, silentMs);
+  return refused && !refused.error
+    ? { refusal: `the members refused the token of heartbeats from ${refused.address}` }
+    : {};
+}
+
+/** Returns a sentence on the nodes whose agents cannot register a service, if there are any. */
+export function* describingRefusals(catalog: ReadonlyCatalog, service: string): Sliced<readonly string[]> {
+  const [nodes, all]: [string[], RefusedService[]] = [[], []];
+  for (const { instance } of nodesIn(catalog)) {
+    if (slice.isOver()) yield;
+    const refused = refusedServicesOf(instance.registration).find(({ name }) => name === service);
+    if (!refused || silentSince(instance) !== undefined) continue;
+    nodes.push(nodeNameOf(instance.registration) ?? instance.registration.id);
+    all.push(refused);
+  }
+  return nodes.length > 0 ? [`On ${listOf(nodes)}, ${refusalText(all)}.`] : [];
+}
+
+/** Returns since when all services of a node fail their checks, or `null` if one of them passes, drains or is new. */
+function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<number | null> {
+  let sinceMs: number | null = null;
+  for (const leaseId of [...catalog.checked.withConsulKey(keyOfNode(node))]) {
+    if (slice.isOver()) yield;
+    const instance = catalog.byLease(leaseId);
+    if (!instance || isNodeInstance(instance.registration)) continue;
+    const check = failingCheckOf(instance);
+    if (!check || check.sinceMs <= instance.registeredAtMs || instance.maintenance?.draining) return null;
+    sinceMs = Math.max(sinceMs ?? 0, check.sinceMs);
+  }
+  return sinceMs;
+}
+
+/** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */
+function isInReboot(instance: Instance, nowMs: number): boolean {
+  const silentMs = instance.maintenance?.draining ? silentSince(instance) : undefined;
+  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - graceMs;
+}
+
+function drainedMsOf({ maintenance }: Instance): number {
+  return maintenance?.drainedAtMs ?? 0;
+}
+
+/** Returns the overview's fields on drained nodes. A drain needs no attention, but a forgotten one must be seen. */
+export function* findingDrainedNodes(
+  catalog: ReadonlyCatalog,
+  nowMs: number,
+): Sliced<Pick<Overview, 'drained_nodes' | 'drained_nodes_total'>> {
+  const oldest = new TopN<Instance>(
+    maxNodeProblems,
+    (one, other) => (drainedMsOf(one) - drainedMsOf(other) || one.revision - other.revision) < 0,
+  );
+  for (const { instance } of nodesIn(catalog)) {
+    if (slice.isOver()) yield;
+    if (instance.maintenance?.draining) oldest.take(instance);
+  }
+  const drained_nodes = oldest.items.map((instance) => {
+    const { reason, note, drainedAtMs } = instance.maintenance ?? {};
+    const why = reason || note;
+    const parts = [
+      reason === undefined ? 'drained' : 'in maintenance',
+      drainedAtMs ? ` since ${timeOf(drainedAtMs)}` : '',
+      why ? ` with the reason ${quoted(why)}` : '',
+      isInReboot(instance, nowMs) ? '; its agent is silent, as during a reboot' : '',
+    ];
+    return { node: nodeNameOf(instance.registration) ?? instance.registration.id, text: parts.join('') };
+  });
+  return oldest.total > 0 ? { drained_nodes, drained_nodes_total: oldest.total } : {};
+}
+
+/** Counts, for each node, the services that have an unhealthy instance on it. */
+function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>();
+  for (const service of [...catalog.unhealthy]) {
+    const nodes = new Set<string>();
+    for (const instance of standsForNodes(service.name) ? [] : service.headers()) {
+      if (slice.isOver()) yield;
+      const node = instance.status === 'unhealthy' ? nodeNameOf(unpackRegistration(instance.registration)) : undefined;
+      if (node !== undefined) nodes.add(node);
+    }
+    for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
+  }
+  return counts;
+}

@@ -1,0 +1,88 @@
+/** What the history adds to a problem of the overview: how the number of serving instances has changed. */
+
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
+import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { Problem } from '../../shared/model/overview.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { isServing } from '../../shared/model/traffic.ts';
+import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import type { LocalEvents } from '../history/local-events.ts';
+import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
+import { isLost } from '../roster/roster.ts';
+
+const upHistoryMs = 1_800_000;
+const maxUpChanges = 60;
+
+/** `lastEventOf` cannot pause, so it gives up after this many events of previews. */
+const maxSkippedEvents = 1_000;
+
+/** Returns the crash or the expiry of an instance with its whole record, if the history still has that event in memory. */
+export function removalOf(seen: InstanceObservation, history: LocalEvents): RegistryEvent | null {
+  const isKnown = seen.revision > history.startRevision && seen.revision <= history.lastRevision;
+  return isLost(seen) && isKnown ? history.localAt(seen.revision) : null;
+}
+
+/** Returns the latest event of a service outside the previews, among the events that are in memory. */
+export function lastEventOf(service: string, history: LocalEvents): RegistryEvent | undefined {
+  let left = maxSkippedEvents;
+  for (const event of history.ofService(service)) {
+    if (!isPreview(eventHeaderOf(event).instance.registration.metadata.environment)) return event;
+    if (--left === 0) break;
+  }
+  return undefined;
+}
+
+/**
+ * Finds the latest event up to `revision` that changed the number of serving instances; `null` if the history has
+ * none.
+ */
+export function* findingLastUpChange(
+  service: string,
+  history: LocalEvents,
+  revision: number,
+  environment?: Environment,
+): Sliced<RegistryEvent | null> {
+  for (const event of history.ofService(service)) {
+    if (slice.isOver()) yield;
+    if (event.revision <= revision && upChangeOf(event, environment) !== 0) return event;
+  }
+  return null;
+}
+
+/**
+ * Reconstructs how many instances served over the last 30 minutes.
+ * @param up the number of instances that served at `now.revision`; later events are ignored
+ */
+export function* findingUpHistory(
+  service: string,
+  history: LocalEvents,
+  now: { readonly revision: number; readonly wallMs: number },
+  up: number,
+  environment?: Environment,
+): Sliced<Problem['up_history']> {
+  const beginMs = Math.max(now.wallMs - upHistoryMs, history.startMs);
+  const changes: { readonly atMs: number; readonly up: number }[] = [];
+  let upThen = up;
+  for (const event of history.ofService(service)) {
+    if (slice.isOver()) yield;
+    if (event.revision > now.revision) continue;
+    if (event.atMs <= beginMs || changes.length > maxUpChanges) break;
+    const change = upChangeOf(event, environment);
+    if (change !== 0 && changes.at(-1)?.atMs !== event.atMs) changes.push({ atMs: event.atMs, up: upThen });
+    upThen -= change;
+  }
+  if (changes.length <= maxUpChanges) changes.push({ atMs: beginMs, up: upThen });
+  return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
+}
+
+/** @param environment if given, only instances in this environment count, and otherwise all outside the previews */
+function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
+  const { instance, previous } = eventHeaderOf(event);
+  const counts = (own: Environment | undefined): boolean => (environment ? own === environment : !isPreview(own));
+  const serves = (each: InstanceHeader | null): boolean =>
+    !!each && isServing(each) && counts(each.registration.metadata.environment);
+  return Number(!isRemoval(event) && serves(instance)) - Number(serves(previous));
+}

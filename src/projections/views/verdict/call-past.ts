@@ -1,0 +1,174 @@
+/** Finds since when calls have been failing, across the restarts and the releases of the called instances. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import {
+  currentMs,
+  type FailingPeriod,
+  hasGrown,
+  type PeriodKind,
+  type StoredCallReport,
+} from '../../../shared/model/causes/call-reports.ts';
+import { siteOfHeader } from '../../../shared/model/drains/addresses.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import { isServing } from '../../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
+import type { LocalEvents } from '../../history/local-events.ts';
+import { isRemoval } from '../../roster/observations.ts';
+import { graceMs } from '../../roster/roster.ts';
+import type { CallEvidence } from './calls.ts';
+
+const maxEvents = 300;
+
+export interface CallRecords {
+  readonly catalog: ReadonlyCatalog;
+  readonly history: LocalEvents;
+  readonly calls?: CallEvidence | undefined;
+}
+
+/** An instance begins or ends to serve. */
+interface Step {
+  readonly begins: boolean;
+  readonly atMs: number;
+  readonly id: string;
+  readonly leaseId: number;
+  readonly site: string | undefined;
+  /** True if the service had no other instance then. */
+  readonly isAlone: boolean;
+}
+
+type Run = Pick<FailingPeriod, 'caller' | 'calledIn' | 'id' | 'lease_id' | 'sinceMs'>;
+
+const isSameCaller = ({ caller: one }: Run, { caller: other }: Run): boolean =>
+  one.name === other.name && one.environment === other.environment;
+
+/** The past of the current call reports about one service. */
+export class CallPast {
+  readonly #records: CallRecords;
+  readonly #service: string;
+  readonly #current: readonly StoredCallReport[];
+  readonly #periods: Partial<Record<PeriodKind, readonly FailingPeriod[]>> = {};
+  #steps: readonly Step[] | undefined;
+  #removed: Map<string, InstanceHeader> | undefined;
+
+  constructor(records: CallRecords, service: string, current: readonly StoredCallReport[]) {
+    this.#records = records;
+    this.#service = service;
+    this.#current = current;
+  }
+
+  /** Returns when the first report of the outage arrived from one of the present callers. */
+  *findingBeginning(): Sliced<number> {
+    const atInstances = this.periods('instance');
+    const all = [...atInstances, ...this.periods('service')].sort((one, other) => other.atMs - one.atMs);
+    let sinceMs = this.#current.reduce((first, each) => Math.min(first, each.sinceMs), Number.POSITIVE_INFINITY);
+    for (const earlier of all) {
+      if (slice.isOver()) yield;
+      if (earlier.sinceMs >= sinceMs) continue;
+      if (sinceMs - earlier.atMs > graceMs) break;
+      if (sinceMs - earlier.atMs < currentMs || (yield* this.#resumesAt(sinceMs, earlier, atInstances)))
+        sinceMs = earlier.sinceMs;
+    }
+    return sinceMs;
+  }
+
+  /** Returns since when the site of an instance has failed each of its present callers at the present rate. */
+  *findingSteadyMs(id: string): Sliced<number | undefined> {
+    const periods = this.periods('instance');
+    const own = this.#current.filter((each) => each.id === id);
+    let steadyMs: number | undefined;
+    for (const callReport of new Map(own.map((each) => [each.caller.name, each])).values()) {
+      const ofCaller = periods.filter((each) => isSameCaller(each, callReport));
+      const at = ofCaller.findLastIndex((each) => each.id === id && each.lease_id === callReport.lease_id);
+      const latest = ofCaller[at];
+      if (!latest) return undefined;
+      let first = latest;
+      for (const earlier of ofCaller.slice(0, at).reverse()) {
+        if (slice.isOver()) yield;
+        if (!(yield* this.#continues(earlier, first))) continue;
+        if (hasGrown(earlier, latest)) break;
+        first = earlier;
+      }
+      steadyMs = Math.max(steadyMs ?? 0, first.openedMs);
+    }
+    return steadyMs;
+  }
+
+  /** Returns the periods of the present callers, without those at an instance of another environment. */
+  periods(kind: PeriodKind): readonly FailingPeriod[] {
+    this.#periods[kind] ??= this.#read(kind);
+    return this.#periods[kind];
+  }
+
+  #read(kind: PeriodKind): readonly FailingPeriod[] {
+    const listed = this.#records.catalog.service(this.#service);
+    const environmentOf = ({ id, calledIn }: Run): string | undefined => {
+      const instance = calledIn === undefined && (listed?.headerOf(id) ?? this.#departed().get(id));
+      return instance ? (instance.registration.metadata.environment ?? '') : calledIn;
+    };
+    const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;
+    const [callers, environments] = [new Set(this.#current.map(keyOf)), new Set(this.#current.map(environmentOf))];
+    return (this.#records.calls?.callReports.periodsOf(this.#service, kind) ?? []).filter(
+      (each) =>
+        callers.has(keyOf(each)) && (environmentOf(each) === undefined || environments.has(environmentOf(each))),
+    );
+  }
+
+  /** Returns the instances that have recently left, by their ids. The first report about one of them can arrive after that. */
+  #departed(): ReadonlyMap<string, InstanceHeader> {
+    if (this.#removed) return this.#removed;
+    this.#removed = new Map();
+    let left = maxEvents;
+    for (const event of this.#records.history.ofService(this.#service)) {
+      if (left-- === 0) break;
+      if (!isRemoval(event)) continue;
+      const { instance } = eventHeaderOf(event);
+      if (!this.#removed.has(instance.registration.id)) this.#removed.set(instance.registration.id, instance);
+    }
+    return this.#removed;
+  }
+
+  /** Returns whether failures that began at a time continue an earlier period, whose site did not serve in between. */
+  *#resumesAt(sinceMs: number, earlier: FailingPeriod, all: readonly FailingPeriod[]): Sliced<boolean> {
+    for (const later of all.filter((each) => Math.abs(each.sinceMs - sinceMs) < currentMs))
+      if (yield* this.#continues(earlier, later)) return true;
+    return false;
+  }
+
+  /** Returns whether two periods are at one site, and that site has not served without failures between them. */
+  *#continues(earlier: FailingPeriod, later: Run): Sliced<boolean> {
+    const gapMs = later.sinceMs - earlier.atMs;
+    if (gapMs < currentMs && earlier.id === later.id) return true;
+    if (gapMs > graceMs) return false;
+    this.#steps ??= yield* readingSteps(this.#records.history, this.#service);
+    const left = this.#steps.findLastIndex(
+      ({ begins, leaseId, atMs }) =>
+        !begins && leaseId === earlier.lease_id && Math.abs(atMs - earlier.atMs) < currentMs,
+    );
+    const end = this.#steps[left];
+    const isSuccessor = ({ begins, id, site, isAlone }: Step) =>
+      begins && (isAlone || id === end?.id || (site !== undefined && site === end?.site));
+    const next = end && this.#steps.slice(left).find(isSuccessor);
+    return next?.leaseId === later.lease_id && later.sinceMs - next.atMs < currentMs;
+  }
+}
+
+/** Returns the latest steps of a service, oldest first. */
+function* readingSteps(history: LocalEvents, service: string): Sliced<Step[]> {
+  const steps: Step[] = [];
+  let left = maxEvents;
+  for (const event of history.ofService(service)) {
+    if (slice.isOver()) yield;
+    if (left-- === 0) break;
+    const { instance, previous, atMs, serviceSize } = eventHeaderOf(event);
+    const add = (begins: boolean, each: InstanceHeader) => {
+      const { leaseId, registration } = each;
+      steps.push({ begins, atMs, id: registration.id, leaseId, site: siteOfHeader(each), isAlone: serviceSize === 1 });
+    };
+    const [served, serves] = [previous && isServing(previous), !isRemoval(event) && isServing(instance)];
+    const isNew = previous?.leaseId !== instance.leaseId;
+    if (serves && (isNew || !served)) add(true, instance);
+    if (previous && served && (isNew || !serves)) add(false, previous);
+  }
+  return steps.reverse();
+}

@@ -1,0 +1,224 @@
+/** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import {
+  type CallerShortage,
+  type CallFailure,
+  callFailures,
+  isAlarming,
+  type StoredCallReport,
+} from '../../../shared/model/causes/call-reports.ts';
+import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
+import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { counted, listOf } from '../why/sentences.ts';
+import { CallPast, type CallRecords } from './call-past.ts';
+import { append, beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
+
+const maxSentences = 3;
+export const maxNames = 20;
+const maxPastCalls = 5;
+
+const outcomes: Readonly<Record<CallFailure, string>> = {
+  connection: 'got no connection',
+  certificate: 'failed at the TLS certificate',
+  reset: 'lost the connection',
+  timeout: 'timed out',
+  500: 'got 500',
+  502: 'got 502',
+  503: 'got 503',
+  504: 'got 504',
+};
+
+const shortages: Readonly<Record<CallerShortage, string>> = {
+  descriptors: 'file descriptors',
+  ports: 'local ports',
+  memory: 'memory',
+};
+
+/** A failure is total if at least this share of the calls fails. */
+const totalShare = 0.9;
+
+export function withRole(findings: readonly CallFinding[], role: CallFinding['role']): StoredCallReport[] {
+  return findings.flatMap((each) => (each.role === role ? each.callReport : []));
+}
+
+/**
+ * Returns `undefined` unless a finding needs attention.
+ * @param serving the number of serving instances in the environment of the findings
+ */
+export function* describingCalls(
+  records: CallRecords,
+  service: string,
+  findings: readonly CallFinding[],
+  serving: number,
+): Sliced<FailingCalls | undefined> {
+  const { catalog } = records;
+  if (slice.isOver(findings.length)) yield;
+  const [fails, disputed] = [withRole(findings, 'fails'), withRole(findings, 'disputed')];
+  const [cutOff, short] = [withRole(findings, 'cut_off'), withRole(findings, 'short')];
+  const [incoming, unsent] = [[...fails, ...disputed], sumOf(short, 'unsent')];
+  const all = [...incoming, ...cutOff];
+  if (all.length + short.length === 0) return undefined;
+  const [failing, callers] = [new Set(fails.map(({ id }) => id)), callersOf(incoming)];
+  const nameCalled = (some: readonly StoredCallReport[]) => listOf(labelsOf(catalog, some));
+  const answers = withRole(findings, 'answers').filter(
+    ({ id, caller }) => !failing.has(id) && callers.includes(caller.name),
+  );
+  const working = labelsOf(catalog, answers);
+  const sentences = [
+    ...sentencesOnCalls(fails, nameCalled),
+    sharedHostOf(catalog, findings, 'fails')?.text,
+    working.length > 0 && fails.length > 0 && `${listOf(working)} ${working.length === 1 ? 'answers' : 'answer'} them.`,
+    ...sentencesOnCalls(disputed, nameCalled, ', while those of other callers work'),
+    ...sentencesOnCallers(catalog, cutOff, short),
+  ];
+  const past = new CallPast(records, service, incoming);
+  // The time belongs to the calls to the service if there are any, and else to its own calls.
+  const ownMs = [...cutOff.map(({ sinceMs }) => sinceMs), beginningOf(records.calls, short, 'unsent')];
+  const sinceMs =
+    incoming.length > 0 ? yield* past.findingBeginning() : ownMs.reduce((one, other) => Math.min(one, other));
+  const instances = distinct(failing).slice(0, maxNames);
+  const steady: SteadyFailure[] = [];
+  for (const instance of instances) {
+    const steadyMs = yield* past.findingSteadyMs(instance);
+    if (steadyMs !== undefined) steady.push({ instance, since: formatTimestamp(Math.round(steadyMs)) });
+  }
+  const { environment } = findings[0] ?? {};
+  const runsOnlyElsewhere = (name: string): boolean =>
+    environment !== undefined &&
+    [...(catalog.service(name)?.headers() ?? [])].every(
+      ({ registration }) => (registration.metadata.environment ?? environment) !== environment,
+    );
+  const isTotal =
+    serving > 0 &&
+    failing.size >= serving &&
+    sumOf(fails, 'failures') >= totalShare * sumOf(fails, 'calls') &&
+    catalog.dependents
+      .of(service)
+      ?.every((name) => name === service || callers.includes(name) || runsOnlyElsewhere(name));
+  return {
+    since: formatTimestamp(Math.round(sinceMs)),
+    text: sentences.filter(Boolean).join(' '),
+    calls: sumOf(all, 'calls') + unsent,
+    failures: sumOf(all, 'failures') + unsent,
+    instances,
+    instances_total: failing.size,
+    callers: callers.slice(0, maxNames),
+    unreached: distinct(cutOff.map(({ name }) => name)).slice(0, maxNames),
+    ...(steady.length > 0 && { steady }),
+    ...(isTotal && { total: true }),
+  };
+}
+
+/** Returns the sentences on the callers that are at fault themselves, because they are cut off or have a shortage. */
+export function sentencesOnCallers(
+  catalog: ReadonlyCatalog,
+  cutOff: readonly StoredCallReport[],
+  short: readonly StoredCallReport[],
+): string[] {
+  const describe = (all: readonly StoredCallReport[], say: (some: StoredCallReport[], services: string) => string) => {
+    const byCaller = new Map<string, StoredCallReport[]>();
+    for (const callReport of all) append(byCaller, callerKeyOf(callReport), callReport);
+    const sentences = [...byCaller.values()].slice(0, maxSentences).map((some) => {
+      const { caller, address } = some[0] as StoredCallReport;
+      return `The caller ${labelIn(catalog, caller)} at ${address} ${say(some, listOf(distinct(some.map(({ name }) => name))))}.`;
+    });
+    const more = byCaller.size - maxSentences;
+    return more > 0 ? [...sentences, `Calls from ${counted(more, 'more caller')} fail too.`] : sentences;
+  };
+  return [
+    ...describe(
+      cutOff,
+      (some, services) =>
+        `reaches no instance of ${services}: ${callsClauseOf(some)}. Look at the network of that host first`,
+    ),
+    ...describe(short, (some, services) => {
+      const lacking = distinct(some.map(({ shortage }) => (shortage ? shortages[shortage] : 'resources')));
+      return `has run out of ${listOf(lacking)}, and could not send ${counted(sumOf(some, 'unsent'), 'call')} to ${services}`;
+    }),
+  ];
+}
+
+/** Names the host of the failing instances with a role, if they share it with each other or with those of other services. */
+export function sharedHostOf(
+  catalog: ReadonlyCatalog,
+  findings: readonly CallFinding[],
+  role: 'fails' | 'fails_some',
+): { readonly name: string; readonly text: string } | undefined {
+  const failing = findings.filter((each) => each.role === role);
+  const [{ host, callReport } = { host: undefined, callReport: undefined }] = failing;
+  if (!host || failing.some((each) => each.host !== host)) return undefined;
+  const others = host.services.has(callReport.name)
+    ? distinct(host.services).filter((name) => name !== callReport.name)
+    : [];
+  const isOne = failing.every((each) => each.callReport.id === callReport.id);
+  if (isOne && others.length === 0) return undefined;
+  const too = others.length > 0 ? `, where calls to ${listOf(others)} fail too` : '';
+  const subject = isOne ? `${labelIn(catalog, callReport)} is` : 'These instances are all';
+  return { name: host.name, text: `${subject} on the host ${host.name}${too}.` };
+}
+
+/** Returns one sentence for each kind of failure, such as "41 of 41 calls from portal and shop to billing-1 got 503." */
+export function sentencesOnCalls(
+  all: readonly StoredCallReport[],
+  nameCalled: (some: StoredCallReport[]) => string,
+  ending = '',
+): string[] {
+  const byKind = new Map<string, StoredCallReport[]>();
+  for (const callReport of all) append(byKind, callReport.failure ?? '', callReport);
+  return distinct(byKind.keys()).map((kind) => {
+    const some = byKind.get(kind) ?? [];
+    return `${callsClauseOf(some, ` to ${nameCalled(some)}`)}${ending}.`;
+  });
+}
+
+export function callsClauseOf(all: readonly StoredCallReport[], to = ''): string {
+  const kinds = callFailures.filter((kind) => all.some(({ failure }) => failure === kind));
+  const callers = listOf(callersOf(all));
+  return `${sumOf(all, 'failures')} of ${counted(sumOf(all, 'calls'), 'call')} from ${callers}${to} ${kinds.map((kind) => outcomes[kind]).join(' or ') || 'failed'}`;
+}
+
+export const sumOf = (all: readonly StoredCallReport[], field: 'calls' | 'failures' | 'unsent'): number =>
+  all.reduce((total, each) => total + (each[field] ?? 0), 0);
+
+export const callersOf = (all: readonly StoredCallReport[]): readonly string[] =>
+  distinct(all.map(({ caller }) => caller.name));
+
+export const labelsOf = (catalog: ReadonlyCatalog, all: readonly StoredCallReport[]): readonly string[] =>
+  distinct(all.map((each) => labelIn(catalog, each)));
+
+/** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
+export function* findingPastCalls(
+  { catalog, calls }: { readonly catalog: ReadonlyCatalog; readonly calls?: CallEvidence | undefined },
+  service: string,
+  asked: string | undefined,
+): Sliced<{ at: string; text: string }[]> {
+  const byRegistration = new Map<string, StoredCallReport[]>();
+  for (const callReport of [...(calls?.callReports.about(service) ?? [])]) {
+    if (slice.isOver()) yield;
+    const { id, lease_id, failures, caller } = callReport;
+    const { environment = asked } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
+    const isAlarm = isAlarming(callReport, calls?.nowMs ?? 0) && servingSubjectOf(catalog, callReport);
+    if (failures > 0 && !isAlarm && (!asked || environment === asked))
+      append(byRegistration, `${id}/${lease_id}`, callReport);
+  }
+  return [...byRegistration.values()]
+    .map((all) => ({ all, latest: all.reduce((one, other) => (other.atMs > one.atMs ? other : one)) }))
+    .sort((one, other) => one.latest.atMs - other.latest.atMs)
+    .slice(-maxPastCalls)
+    .map(({ all, latest }) => ({
+      at: formatTimestamp(Math.round(latest.atMs)),
+      text: `${callsClauseOf(all, ` to ${labelIn(catalog, latest)}`)}.`,
+    }));
+}
+
+function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<StoredCallReport, 'name' | 'id'>): string {
+  const instance = catalog.find(name, id);
+  return instance ? instanceLabel(instance.registration) : id;
+}
+
+function distinct(names: Iterable<string>): readonly string[] {
+  return [...new Set(names)].sort();
+}

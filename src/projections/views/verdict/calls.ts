@@ -1,0 +1,305 @@
+/** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls.md). */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import {
+  type CallReports,
+  currentMs,
+  type FailingPeriod,
+  hasMostlyFailed,
+  isAlarming,
+  isLasting,
+  isSameLink,
+  minFailures,
+  type PeriodKind,
+  type StoredCallReport,
+} from '../../../shared/model/causes/call-reports.ts';
+import { endpointsOf } from '../../../shared/model/endpoints.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/model/instance-header.ts';
+import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { standingOf } from '../../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+
+export interface CallEvidence {
+  readonly callReports: CallReports;
+  /** The member's own wall clock. The clock of the state stands still while the log gets no entry. */
+  readonly nowMs: number;
+}
+
+/** A current call report, and what it means for one service. */
+export interface CallFinding {
+  /**
+   * - `fails`: an instance of the service fails the caller.
+   * - `disputed`: the same, but the instance answers all calls of as many other callers. Neither side is blamed.
+   * - `suffers`: the caller of one of these two belongs to the service.
+   * - `answers`: an instance of the service answers all calls of the caller.
+   * - `excused`: the caller does not reach the service, but is cut off from others too.
+   * - `cut_off`: that caller belongs to the service.
+   * - `fails_some`, `suffers_some`: like `fails` and `suffers`, for lasting failures that raise no alarm.
+   * - `unsent`: the caller could not send calls to the service, because of a shortage of its own.
+   * - `short`: that caller belongs to the service.
+   */
+  readonly role:
+    | 'fails'
+    | 'disputed'
+    | 'suffers'
+    | 'answers'
+    | 'excused'
+    | 'cut_off'
+    | 'fails_some'
+    | 'suffers_some'
+    | 'unsent'
+    | 'short';
+  /** The host of a failing instance. */
+  readonly host?: FailingHost | undefined;
+  readonly environment: Environment | undefined;
+  readonly callReport: StoredCallReport;
+}
+
+export interface FailingHost {
+  /** The name of its node, or else its address. */
+  readonly name: string;
+  /** The services that fail their callers only on this host, and whose own calls raise no alarm. */
+  readonly services: Set<string>;
+}
+
+/** The key is the name of a service. */
+export type CallFindings = ReadonlyMap<string, readonly CallFinding[]>;
+
+type CurrentCallReport = Omit<CallFinding, 'role' | 'host'>;
+
+/** Requests share the findings for a second if the member has many call reports. */
+const sharing = { fromReports: 1_000, forMs: 1_000 } as const;
+const shared = new WeakMap<CallReports, { readonly atMs: number; readonly findings: CallFindings }>();
+
+export function callerKeyOf({ caller }: StoredCallReport): string {
+  return `${caller.name}/${caller.environment ?? ''}/${caller.id}`;
+}
+
+/** Returns the called instance if it serves, and has not registered again. */
+export function servingSubjectOf(
+  catalog: ReadonlyCatalog,
+  { name, id, lease_id }: StoredCallReport,
+): InstanceHeader | undefined {
+  const instance = catalog.service(name)?.headerOf(id);
+  return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
+}
+
+export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<CallFindings> {
+  const known = shared.get(callReports);
+  if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
+  const byCaller = new Map<string, CurrentCallReport[]>();
+  const unsent = new Map<string, CurrentCallReport[]>();
+  let read = 0;
+  for (const service of [...callReports.services()]) {
+    for (const callReport of [...callReports.about(service)]) {
+      if (slice.isOver()) yield;
+      read++;
+      if (callReport.unsent && nowMs - callReport.reportedMs < currentMs) {
+        const { environment } = catalog.service(service)?.headerOf(callReport.id)?.registration.metadata ?? {};
+        append(unsent, callerKeyOf(callReport), { callReport, environment });
+      }
+      const instance =
+        nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport);
+      if (instance)
+        append(byCaller, callerKeyOf(callReport), {
+          callReport,
+          environment: instance.registration.metadata.environment,
+        });
+    }
+  }
+  const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
+  yield* addingLasting(findings, catalog, byCaller.values(), { callReports, nowMs });
+  yield* addingShortages(findings, catalog, unsent.values());
+  yield* addingHosts(findings, catalog);
+  if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings });
+  else shared.delete(callReports);
+  return findings;
+}
+
+/** @param callers the call reports of each caller */
+function* assigningRoles(
+  catalog: ReadonlyCatalog,
+  callers: readonly CurrentCallReport[][],
+  nowMs: number,
+): Sliced<Map<string, CallFinding[]>> {
+  const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
+  /** This maps each service in each environment to the addresses of the callers that do not reach it. */
+  const unreachedFrom = new Map<string, Set<string>>();
+  /** This maps each instance to the number of callers with an alarm, minus those whose calls all work. */
+  const votes = new Map<string, number>();
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    for (const { callReport } of heard) {
+      const vote = Number(isAlarming(callReport, nowMs)) - Number(callReport.failures === 0);
+      votes.set(instanceKeyOf(callReport), (votes.get(instanceKeyOf(callReport)) ?? 0) + vote);
+    }
+    for (const each of aboutUnreached(heard))
+      unreachedFrom.set(
+        keyOf(each),
+        (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.callReport.address),
+      );
+  }
+  const findings = new Map<string, CallFinding[]>();
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    if (!heard.some(({ callReport }) => isAlarming(callReport, nowMs))) continue;
+    const unreached = aboutUnreached(heard);
+    const services = new Set(unreached.map(({ callReport }) => callReport.name));
+    const isCutOff =
+      services.size > 1 &&
+      unreached.some(({ callReport }) => isAlarming(callReport, nowMs)) &&
+      // The network of one host cannot explain what callers on other hosts see too.
+      unreached.some((each) => unreachedFrom.get(keyOf(each))?.size === 1);
+    addFindings(findings, catalog, heard, isCutOff ? services : new Set(), votes, nowMs);
+  }
+  return findings;
+}
+
+/** Returns one caller's call reports about the services of which no instance has answered it. */
+function aboutUnreached(heard: readonly CurrentCallReport[]): readonly CurrentCallReport[] {
+  const reached = new Set(heard.flatMap(({ callReport }) => (isUnanswered(callReport) ? [] : callReport.name)));
+  return heard.filter(({ callReport }) => !reached.has(callReport.name));
+}
+
+/** @param cutOffFrom the services that the caller fails to reach because of its own network */
+function addFindings(
+  findings: Map<string, CallFinding[]>,
+  catalog: ReadonlyCatalog,
+  heard: readonly CurrentCallReport[],
+  cutOffFrom: ReadonlySet<string>,
+  votes: ReadonlyMap<string, number>,
+  nowMs: number,
+): void {
+  for (const { callReport, environment } of heard) {
+    const { name, caller, failures } = callReport;
+    const own = environmentOfCaller(catalog, callReport);
+    if (cutOffFrom.has(name)) {
+      append(findings, caller.name, { role: 'cut_off', callReport, environment: own });
+      append(findings, name, { role: 'excused', callReport, environment });
+    } else if (isAlarming(callReport, nowMs)) {
+      append(findings, name, {
+        role: (votes.get(instanceKeyOf(callReport)) ?? 0) > 0 ? 'fails' : 'disputed',
+        callReport,
+        environment,
+      });
+      if (catalog.has(caller.name)) append(findings, caller.name, { role: 'suffers', callReport, environment: own });
+    } else if (failures === 0) append(findings, name, { role: 'answers', callReport, environment });
+  }
+}
+
+/** Adds the failures that have no role yet, if those of their caller's service at the called service have lasted. */
+function* addingLasting(
+  findings: Map<string, CallFinding[]>,
+  catalog: ReadonlyCatalog,
+  callers: Iterable<readonly CurrentCallReport[]>,
+  { callReports, nowMs }: CallEvidence,
+): Sliced<void> {
+  const excused = new Set<StoredCallReport>();
+  for (const all of findings.values())
+    for (const each of all) if (each.role === 'excused') excused.add(each.callReport);
+  for (const heard of callers) {
+    for (const { callReport, environment } of heard) {
+      if (slice.isOver()) yield;
+      const { name, caller, failures } = callReport;
+      const hasRecovered = callReport.reportedMs > callReport.atMs;
+      if (failures === 0 || hasRecovered || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
+      const period = lastPeriodOf(callReports, callReport, 'some');
+      if (!period || !isLasting(period, nowMs)) continue;
+      append(findings, name, { role: 'fails_some', callReport, environment });
+      if (catalog.has(caller.name) && caller.name !== name)
+        append(findings, caller.name, {
+          role: 'suffers_some',
+          callReport,
+          environment: environmentOfCaller(catalog, callReport),
+        });
+    }
+  }
+}
+
+/** Returns the latest period of a kind that the service of the caller had at the called service in its environment. */
+function lastPeriodOf(
+  callReports: CallReports,
+  callReport: StoredCallReport,
+  kind: PeriodKind,
+): FailingPeriod | undefined {
+  return callReports.periodsOf(callReport.name, kind).findLast((each) => isSameLink(each, callReport));
+}
+
+/** Returns since when calls like those of the reports have failed in part, or could not be sent. */
+export function beginningOf(
+  calls: CallEvidence | undefined,
+  all: readonly StoredCallReport[],
+  kind: 'some' | 'unsent',
+): number {
+  const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}/${each.calledIn}`, each]));
+  let firstMs = Number.POSITIVE_INFINITY;
+  for (const each of oneOfEach.values())
+    firstMs = Math.min(firstMs, (calls && lastPeriodOf(calls.callReports, each, kind))?.sinceMs ?? each.reportedMs);
+  return firstMs;
+}
+
+/** The error of the caller's own system is proof, so a shortage needs no second report. */
+function* addingShortages(
+  findings: Map<string, CallFinding[]>,
+  catalog: ReadonlyCatalog,
+  callers: Iterable<readonly CurrentCallReport[]>,
+): Sliced<void> {
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    if (heard.reduce((sum, { callReport }) => sum + (callReport.unsent ?? 0), 0) < minFailures) continue;
+    for (const { callReport, environment } of heard) {
+      const own = environmentOfCaller(catalog, callReport);
+      append(findings, callReport.caller.name, { role: 'short', callReport, environment: own });
+      append(findings, callReport.name, { role: 'unsent', callReport, environment });
+    }
+  }
+}
+
+function* addingHosts(findings: Map<string, CallFinding[]>, catalog: ReadonlyCatalog): Sliced<void> {
+  const hosts = new Map<string, FailingHost>();
+  for (const [service, all] of findings) {
+    const names = new Map<string, string | undefined>();
+    for (const [at, finding] of all.entries()) {
+      if (slice.isOver()) yield;
+      const { role, callReport } = finding;
+      if (role !== 'fails' && role !== 'fails_some') continue;
+      if (!names.has(callReport.id)) names.set(callReport.id, hostOf(servingSubjectOf(catalog, callReport)));
+      const name = names.get(callReport.id);
+      if (name === undefined) continue;
+      const host = hosts.get(name) ?? { name, services: new Set() };
+      hosts.set(name, host);
+      all[at] = { ...finding, host };
+    }
+    const [only, ...further] = new Set(names.values());
+    if (only && further.length === 0 && !all.some(({ role }) => role === 'suffers'))
+      hosts.get(only)?.services.add(service);
+  }
+}
+
+/** Every machine has these addresses, so they show nothing. */
+const ownMachine = new Set(['127.0.0.1', '::1', 'localhost']);
+
+function hostOf(instance: InstanceHeader | undefined): string | undefined {
+  if (!instance) return undefined;
+  const located = instance.registration.locate?.() ?? unpackRegistration(instance.registration);
+  const [main] = endpointsOf(located.interfaces, located.metadata, 1);
+  return nodeNameOf(located) ?? (main && !ownMachine.has(main.host) ? main.host : undefined);
+}
+
+function environmentOfCaller(catalog: ReadonlyCatalog, { caller }: StoredCallReport): Environment | undefined {
+  return (catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller).environment;
+}
+
+const instanceKeyOf = ({ name, id }: StoredCallReport): string => `${name}/${id}`;
+
+/** Any other failure has happened on an open connection, so the caller's network works. */
+function isUnanswered(callReport: StoredCallReport): boolean {
+  return hasMostlyFailed(callReport) && callReport.failure === 'connection';
+}
+
+export function append<Key, Item>(groups: Map<Key, Item[]>, key: Key, item: Item): void {
+  const group = groups.get(key);
+  if (group) group.push(item);
+  else groups.set(key, [item]);
+}

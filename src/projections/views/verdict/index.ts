@@ -1,0 +1,303 @@
+/*
+ * Gives the verdict on a service in an environment. `tally.ts` counts its instances here and in the peer regions,
+ * `shortage.ts` reads from its roster which of them lack, and `needs.ts` finds who needs the service.
+ * `calls.ts` weighs the reports of callers. `states.ts` turns this evidence into a state.
+ */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
+import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
+import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
+import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
+import { reachedAmong } from '../../../shared/model/selector/reach.ts';
+import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
+import type { LocalEvents } from '../../history/local-events.ts';
+import type { ReadonlyRosters } from '../../roster/rosters.ts';
+import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
+import { lastEventOf } from '../service-past.ts';
+import { findingLongVacancy } from '../unserved.ts';
+import { describingCalls } from './call-texts.ts';
+import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
+import { failureOf } from './failure.ts';
+import { beyondPreviews, type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
+import { type Scope, scopesOf, sharedBy } from './scopes.ts';
+import { findingShortage, grouping, type Shortage } from './shortage.ts';
+import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
+import { emptyTally, type Tallies, tallying } from './tally.ts';
+
+/** What a member knows beside its catalog and its history. */
+export interface VerdictContext {
+  readonly rosters: ReadonlyRosters;
+  readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
+  readonly refusals?: Refusals | undefined;
+  readonly calls?: CallEvidence | undefined;
+  readonly clusterEvents?: readonly ClusterEvent[] | undefined;
+}
+
+/** Everything that a verdict rests on. */
+export interface Records extends VerdictContext {
+  readonly catalog: ReadonlyCatalog;
+  readonly history: LocalEvents;
+  /** The leader's wall clock at the last applied entry. */
+  readonly nowMs: number;
+}
+
+/** The evidence that the environments of a service share. */
+interface Subject {
+  readonly service: string;
+  readonly listed: ListedService | undefined;
+  readonly tallies: Tallies;
+  readonly needs: Environments;
+  readonly findings: readonly CallFinding[] | undefined;
+}
+
+type ShortageFields = Pick<
+  EnvironmentVerdict,
+  'failed' | 'starting' | 'starting_version' | 'served_before' | 'vacancies' | 'failure' | 'spare_failure'
+>;
+
+const noTallies: Tallies = new Map();
+const worstFirst = Object.keys(verdictStates);
+
+/** Gives the verdict on one service. Without an environment, the verdict covers all environments of the service. */
+export function* findingVerdict(records: Records, service: string, environment?: string): Sliced<Verdict> {
+  return verdictIn(yield* new Verdicts(records).judging(service), environment);
+}
+
+/** Returns the given descriptions of services, each with its verdict. */
+export function* addingVerdicts<T extends { readonly name: string }>(
+  records: Records,
+  services: readonly T[],
+  environment?: string,
+): Sliced<readonly (T & { readonly verdict: Verdict })[]> {
+  const verdicts = new Verdicts(records);
+  const judged: (T & { readonly verdict: Verdict })[] = [];
+  for (const service of services) {
+    judged.push({ ...service, verdict: verdictIn(yield* verdicts.judging(service.name), environment) });
+    if (slice.isOver()) yield;
+  }
+  return judged;
+}
+
+/** Gives the verdicts on many services of one state, and shares the work that they have in common. */
+export class Verdicts {
+  readonly #records: Records;
+  #lost: LostDependents | undefined;
+  #calls: CallFindings | undefined;
+  /** The verdicts on services of which only the needs are known. A few registrations can name thousands of them. */
+  readonly #byNeeds = new Map<string, Verdict>();
+  readonly #judged = new Map<string, Verdict>();
+
+  constructor(records: Records) {
+    this.#records = records;
+  }
+
+  *findingLostDependents(): Sliced<LostDependents> {
+    const { catalog, history, rosters } = this.#records;
+    this.#lost ??= yield* findingLostDependents(catalog, rosters, history);
+    return this.#lost;
+  }
+
+  *findingCalls(): Sliced<CallFindings> {
+    const { catalog, calls } = this.#records;
+    this.#calls ??= calls ? yield* weighingCalls(catalog, calls) : new Map();
+    return this.#calls;
+  }
+
+  *judging(service: string): Sliced<Verdict> {
+    if (!this.#calls) yield* this.findingCalls();
+    const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
+    if (key === null) return yield* this.#judging(service);
+    const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service));
+    // The service may have registered between two slices.
+    if (this.#isOnlyNeeded(service)) this.#byNeeds.set(key, verdict);
+    return verdict;
+  }
+
+  /** Works like `judging`, but may return a verdict from an earlier slice. Many services have the same dependencies. */
+  *judgingOnce(service: string): Sliced<Verdict> {
+    const verdict = this.#judged.get(service) ?? (yield* this.judging(service));
+    this.#judged.set(service, verdict);
+    return verdict;
+  }
+
+  #isOnlyNeeded(service: string): boolean {
+    const { catalog, copies, rosters } = this.#records;
+    if (catalog.has(service) || rosters.of(service).length > 0 || !this.#lost || this.#lost.has(service)) return false;
+    for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
+    return !this.#calls?.has(service);
+  }
+
+  *#judging(service: string): Sliced<Verdict> {
+    const { catalog, rosters } = this.#records;
+    const listed = catalog.service(service);
+    const tallies = listed ? yield* tallying(listed) : noTallies;
+    const lasting = beyondPreviews(listed);
+    const needs = yield* this.#findingNeeds(service, lasting, tallies);
+    // The previews are added last, so that they change no verdict on another environment.
+    const present: Environments = new Set([...tallies.keys()].filter((each) => !isPreview(each)));
+    for (const roster of rosters.of(service)) {
+      const latest = roster.serving > 0 ? undefined : (roster.last ?? roster.vacancies.newest()?.of);
+      // After a clean stop, the callers of an environment reach the instances without one, and so get their verdict.
+      const isReplaced = tallies.has(undefined) && !roster.vacancies.all().some(({ kind }) => kind === 'failure');
+      if (latest && !isReplaced) present.add(latest.environment);
+    }
+    // Every dependent reaches the instances without an environment, so no environment lacks the service beside them.
+    if (!present.has(undefined))
+      for (const environment of needs) if (!lasting || environment === 'production') present.add(environment);
+    if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
+    const findings = placed(this.#calls?.get(service), present);
+    for (const environment of tallies.keys()) present.add(environment);
+    const verdicts: EnvironmentVerdict[] = [];
+    for (const scope of scopesOf(present, tallies)) {
+      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, findings }));
+    }
+    const [first, ...others] = verdicts.sort((one, other) => rankOf(one) - rankOf(other));
+    if (!first) return { state: 'stopped', needs_attention: false, serving: 0, failed: 0 };
+    return others.length > 0 ? { ...first, others } : first;
+  }
+
+  *#judgingIn(
+    { key, covers, fields }: Scope,
+    { service, listed, tallies, needs, findings }: Subject,
+  ): Sliced<EnvironmentVerdict> {
+    const { history, rosters, nowMs } = this.#records;
+    const tally = tallies.get(key) ?? emptyTally();
+    const { serving } = tally;
+    const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
+    const shortage = yield* findingShortage(roster, tally, covers, nowMs);
+    const { minUp: declared, counting, hasLeader } = sharedBy(tallies, key);
+    const isEmpty = !tallies.has(key);
+    const minUp = isEmpty ? (roster?.last?.minUp ?? 0) : declared;
+    const awaitsLeader = !hasLeader && Number.isFinite(tally.candidateSinceMs);
+    const unserved =
+      tally.unserved ??
+      (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, history.ofService(service), nowMs) : null);
+    const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
+    const reported = findings?.filter(({ environment }) => covers(environment));
+    const failing_calls = reported && (yield* describingCalls(this.#records, service, reported, serving));
+    const evidence: Evidence = {
+      tally,
+      shortage,
+      isUnserved: unserved !== null,
+      isBelowMinimum: counting < minUp,
+      hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
+      hasFailingCalls: failing_calls !== undefined,
+      fallsBack: isEmpty && !!tallies.get(undefined)?.serving,
+      abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
+      isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
+    };
+    const { state, region } = stateOf(evidence);
+    const needsAttention = verdictStates[state].needsAttention && !isPreview(key);
+    // Production shares its roster with the instances that name no environment, and `expect` counts them all.
+    const canEnd =
+      needsAttention && roster?.serving === serving && !verdictStates[stateOf(settled(evidence)).state].needsAttention;
+    const hasVanished =
+      isEmpty && roster?.isLongRunning && shortage.vacancies.some(({ kind, of }) => kind !== 'awaited' || !of.drain);
+    return {
+      state,
+      needs_attention: needsAttention,
+      ...fields,
+      serving,
+      ...(yield* this.#describing(shortage, listed, serving)),
+      ...(minUp > 0 && { min_up: minUp, ...(counting !== serving && { counting }) }),
+      ...(drained && { drained }),
+      ...(region !== undefined && { region }),
+      ...(unserved && { unserved }),
+      ...(failing_calls && { failing_calls }),
+      ...(hasVanished && { vanished: true }),
+      ...(canEnd && { ends_with_expect: true }),
+    };
+  }
+
+  *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number): Sliced<ShortageFields> {
+    const { usual, vacancies, failures, spare, noted, starting, newcomer } = shortage;
+    const failure = failureOf(listed, shortage, this.#records);
+    const version = newcomer && statedVersion(newcomer.version);
+    return {
+      failed: failures.length + spare.length,
+      ...(starting > 0 && { starting }),
+      ...(version && { starting_version: version }),
+      ...(usual > serving && { served_before: usual }),
+      ...(vacancies.length > 0 && { vacancies: yield* grouping(vacancies) }),
+      ...(failure && { failure }),
+      ...(noted?.failure && { spare_failure: noted.failure }),
+    };
+  }
+
+  /** Returns the environments that need the service. It skips the search if the answer cannot change a verdict. */
+  *#findingNeeds(service: string, listed: ListedService | undefined, tallies: Tallies): Sliced<Environments> {
+    const { catalog, history } = this.#records;
+    const isEnding = [...tallies].some(
+      ([key, { serving, terminating }]) => serving === 0 && terminating > 0 && !isPreview(key),
+    );
+    if (listed && !isEnding && !isOutsideProduction(listed)) return new Set();
+    const needs = yield* findingNeeds(catalog, service);
+    for (const dependent of listed ? [] : ((yield* this.findingLostDependents()).get(service) ?? [])) {
+      const last = lastEventOf(dependent, history);
+      if (last) needs.add(last.instance.registration.metadata.environment);
+      if (slice.isOver()) yield;
+    }
+    return needs;
+  }
+
+  *#addingPeerEnvironments(service: string, present: Environments): Sliced<void> {
+    for (const [, catalog] of this.#records.copies?.all() ?? []) {
+      const copied = catalog.service(service);
+      for (const [environment, { serving }] of copied ? yield* tallying(copied) : noTallies) {
+        if (serving > 0 && !isPreview(environment)) present.add(environment);
+      }
+    }
+  }
+
+  *#lookingAbroad(service: string, environment: Environment): Sliced<Abroad | undefined> {
+    const found: (Abroad & { readonly distance: number })[] = [];
+    for (const [region, catalog] of this.#records.copies?.all() ?? []) {
+      const copied = catalog.service(service);
+      if (!copied) continue;
+      const [first] = copied.headers();
+      const tallies = yield* tallying(copied);
+      // A preview has a verdict only while it has a local instance, and its callers do not fall back then.
+      const tally = isPreview(environment)
+        ? tallies.get(environment)
+        : reachedAmong([...tallies], environment, ([each]) => each)[0]?.[1];
+      if (!tally) continue;
+      const state = tally.serving + tally.draining > 0 ? 'up' : tally.unknown > 0 ? 'unknown' : 'down';
+      found.push({ state, region, distance: first?.registration.distance ?? 0 });
+    }
+    const order = ['up', 'unknown', 'down'];
+    return found.sort(
+      (one, other) =>
+        order.indexOf(one.state) - order.indexOf(other.state) ||
+        one.distance - other.distance ||
+        (one.region < other.region ? -1 : 1),
+    )[0];
+  }
+}
+
+/**
+ * A caller that is not listed can name any environment. Its findings go to a verdict that exists anyway, because a further
+ * verdict could change whether dependents are ready. The findings of a preview stay in that preview.
+ */
+function placed(
+  findings: readonly CallFinding[] | undefined,
+  present: Environments,
+): readonly CallFinding[] | undefined {
+  if (!findings) return undefined;
+  if (present.size === 0) for (const { environment } of findings) if (!isPreview(environment)) present.add(environment);
+  const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];
+  return findings.map((each) =>
+    present.has(each.environment) || isPreview(each.environment) ? each : { ...each, environment },
+  );
+}
+
+/** Production comes first if it needs attention, and then the worst state. The previews come last. */
+function rankOf({ state, needs_attention, environment }: EnvironmentVerdict): number {
+  if (isPreview(environment)) return worstFirst.length + worstFirst.indexOf(state);
+  return needs_attention && environment === 'production' ? -1 : worstFirst.indexOf(state);
+}

@@ -1,0 +1,102 @@
+/** Finds the environments in which other services need a service. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+
+/** `undefined` stands for the instances without an environment. */
+export type Environments = Set<Environment | undefined>;
+
+const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
+
+/** Sorts environments as reports list them: the standard ones, the separate ones, no environment, and then the previews. */
+export function inReportOrder<Key extends Environment | undefined>(environments: Iterable<Key>): Key[] {
+  const rankOf = (each: Environment | undefined): number => {
+    if (each === undefined) return 4;
+    return productionFirst.includes(each) ? productionFirst.indexOf(each) : isPreview(each) ? 5 : 3;
+  };
+  // `sort` would put `undefined` last without asking.
+  return Array.from(environments, (key) => ({ key, rank: rankOf(key) }))
+    .sort((one, other) => one.rank - other.rank || (String(one.key) < String(other.key) ? -1 : 1))
+    .map(({ key }) => key);
+}
+
+/** Returns a service unless it runs only in previews. For alarms, such a service counts as not listed. */
+export function beyondPreviews(service: ListedService | undefined): ListedService | undefined {
+  return service?.sizeOutsidePreviews ? service : undefined;
+}
+
+/**
+ * At most this many missing services are examined, and the rest are only counted. A few hundred registrations can name
+ * a million missing dependencies.
+ */
+export const maxMissing = 10_000;
+
+const maxKeyedDependents = 4;
+
+export function* examinedMissing(catalog: ReadonlyCatalog): Iterable<string> {
+  let left = maxMissing;
+  for (const name of catalog.dependents.missing) {
+    if (left-- === 0) break;
+    yield name;
+  }
+}
+
+/** Returns the environments of the listed instances that depend on a service. What a preview lacks raises no alarm. */
+export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
+  const needs: Environments = new Set();
+  const known = catalog.dependents.of(name);
+  // Small dependents come first. They often show all needs, so that the instances of a large dependent are not read.
+  const smallFirst = known?.flatMap((each) => catalog.service(each) ?? []).sort((one, other) => one.size - other.size);
+  for (const dependent of smallFirst ?? catalog.allServices()) {
+    if (slice.isOver()) yield;
+    if (dependent.name === name) continue;
+    const environments = environmentsOf(dependent);
+    if (environments.every((each) => needs.has(each))) continue;
+    if (known && environments.length === 1) needs.add(environments[0]);
+    else if (known || dependent.node().dependencies.includes(name)) yield* addingNeedsOf(dependent, name, needs);
+  }
+  for (const each of needs) if (isPreview(each)) needs.delete(each);
+  return needs;
+}
+
+/**
+ * Returns a text that is equal for services with equal needs. It returns `null` if the needs cannot be told without reading
+ * instances, because the service has many dependents, or one that runs in several environments.
+ */
+export function keyOfNeeds(catalog: ReadonlyCatalog, name: string): string | null {
+  const known = catalog.dependents.of(name);
+  if (!known || known.length > maxKeyedDependents) return null;
+  let key = '';
+  for (const each of known) {
+    const dependent = catalog.service(each);
+    const environments = dependent ? environmentsOf(dependent) : [];
+    if (environments.length !== 1) return null;
+    key += `${environments[0]} `;
+  }
+  return key;
+}
+
+/** The instances are read, because only those in staging may have the dependency, for example for a new feature. */
+function* addingNeedsOf(dependent: ListedService, name: string, needs: Environments): Sliced<void> {
+  const open = new Set(environmentsOf(dependent).filter((each) => !needs.has(each)));
+  for (const instance of dependent.headers()) {
+    const { environment, dependencies = [] } = instance.registration.metadata;
+    if (dependencies.includes(name) && open.delete(environment)) needs.add(environment);
+    if (open.size === 0) return;
+    if (slice.isOver(1 + dependencies.length)) yield;
+  }
+}
+
+function environmentsOf(service: ListedService): readonly (Environment | undefined)[] {
+  const named = service.environments;
+  const withoutOne = service.size - named.reduce((sum, each) => sum + service.sizeIn(each), 0);
+  return withoutOne > 0 ? [...named, undefined] : named;
+}
+
+/** Returns whether all instances name an environment, and none names production. */
+export function isOutsideProduction(service: ListedService): boolean {
+  return environmentsOf(service).every((each) => each !== undefined && each !== 'production');
+}

@@ -1,0 +1,61 @@
+/** Divides the instances of a service into the groups that get one verdict each. */
+
+import { isPreview, standardEnvironments } from '../../../shared/model/environment-names.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
+import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import { type Environments, inReportOrder } from './needs.ts';
+import type { Tallies, Tally } from './tally.ts';
+
+export interface Scope {
+  /** The key of the tally. */
+  readonly key: Environment | undefined;
+  /** Whether a failure or a need in an environment belongs to this verdict. */
+  covers(environment: Environment | undefined): boolean;
+  readonly fields: Pick<EnvironmentVerdict, 'environment' | 'environment_assumed'>;
+}
+
+/** Most services have one environment, and the overview asks for thousands of them. */
+const onlyScopes = new Map<Environment | undefined, readonly Scope[]>(
+  [...standardEnvironments, undefined].map((key) => [key, divided(new Set([key]), new Map())]),
+);
+
+/**
+ * Instances without an environment share the verdict of production. They get their own while other listed instances name
+ * production, because callers in production then do not reach them.
+ * @param present the environments in which the service runs, has failed or is needed
+ */
+export function scopesOf(present: Environments, tallies: Tallies): readonly Scope[] {
+  const only = present.size === 1 ? onlyScopes.get(present.values().next().value) : undefined;
+  return only ?? divided(present, tallies);
+}
+
+function divided(present: Environments, tallies: Tallies): readonly Scope[] {
+  const isSplit = tallies.has(undefined) && tallies.has(assumedEnvironment);
+  const shared = tallies.has(undefined) || !present.has(assumedEnvironment) ? undefined : assumedEnvironment;
+  const keyOf = (each: Environment | undefined) =>
+    !isSplit && (each ?? assumedEnvironment) === assumedEnvironment ? shared : each;
+  const keys = inReportOrder(present);
+  const isAlone = keys.filter((key) => !isPreview(key)).length === 1;
+  const withoutName: Scope['fields'] =
+    isSplit || isAlone ? {} : { environment: assumedEnvironment, environment_assumed: true };
+  return keys
+    .filter((key) => keyOf(key) === key)
+    .sort((one, other) => Number(!isSplit && other === shared) - Number(!isSplit && one === shared))
+    .map((key) => ({ key, covers: (each) => keyOf(each) === key, fields: key ? { environment: key } : withoutName }));
+}
+
+/** The guard of drains and the elections always count the instances without an environment as production. */
+export function sharedBy(
+  tallies: Tallies,
+  key: Environment | undefined,
+): Pick<Tally, 'minUp' | 'counting' | 'hasLeader'> {
+  const sum = { minUp: 0, counting: 0, hasLeader: false };
+  for (const [environment = assumedEnvironment, { minUp, counting, hasLeader }] of tallies) {
+    if (environment !== (key ?? assumedEnvironment)) continue;
+    sum.minUp = Math.max(sum.minUp, minUp);
+    sum.counting += counting;
+    sum.hasLeader ||= hasLeader;
+  }
+  // One verdict is enough to report the minimum.
+  return key === undefined && tallies.has(assumedEnvironment) ? { ...sum, minUp: 0 } : sum;
+}

@@ -1,0 +1,92 @@
+/**
+ * Collects the verdict and the counts of every service in each environment, and the state of every node, for the metrics.
+ * A preview has no series, because each pull request would add new ones.
+ */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
+import type { NodeState, ServiceState, ServiceStates } from '../../../shared/model/overview.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
+import { isTakenAsUp, standingOf } from '../../../shared/model/traffic.ts';
+import {
+  type EnvironmentVerdict,
+  namedEnvironmentOf,
+  verdictsOf,
+  verdictsOutsidePreviews,
+} from '../../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
+import { type Records, Verdicts } from './index.ts';
+import { beyondPreviews, examinedMissing } from './needs.ts';
+import { type Tallies, tallying } from './tally.ts';
+
+/** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
+export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
+  const { catalog } = records;
+  const verdicts = new Verdicts(records);
+  const lost = yield* verdicts.findingLostDependents();
+  const reported = yield* verdicts.findingCalls();
+  const services: ServiceState[] = [];
+  // A name can come twice, and Prometheus refuses a repeated series.
+  const seen = new Set<string>();
+  for (const service of namesIn(catalog, records.rosters.unsettledServices(), [...lost.keys(), ...reported.keys()])) {
+    if (slice.isOver()) yield;
+    if (seen.has(service) || standsForNodes(service)) continue;
+    seen.add(service);
+    const verdict = yield* verdicts.judging(service);
+    const listed = beyondPreviews(catalog.service(service));
+    if (!listed && verdict.state === 'stopped' && !verdictsOf(verdict).some(({ vanished }) => vanished)) continue;
+    const tallies = listed && (yield* tallying(listed));
+    const all = verdictsOutsidePreviews(verdict);
+    for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {
+      const own = all.filter((each) => (each.environment ?? assumedEnvironment) === environment);
+      services.push(stateIn(service, environment, own, tallies));
+    }
+  }
+  return { services, nodes: yield* findingNodeStates(catalog) };
+}
+
+/** @param verdicts one verdict, or those on production and on the instances without an environment, which share their series */
+function stateIn(
+  service: string,
+  environment: Environment,
+  verdicts: readonly EnvironmentVerdict[],
+  tallies: Tallies | undefined,
+): ServiceState {
+  const instances = { serving: 0, draining: 0, starting: 0, unknown: 0, failed: 0 };
+  for (const verdict of verdicts) {
+    const { serving, failed, starting = 0 } = verdict;
+    const tally = tallies?.get(namedEnvironmentOf(verdict));
+    instances.serving += serving;
+    instances.failed += failed;
+    if (!tally) continue;
+    // An instance that starts during its drain counts as draining, and one that has no result yet as unknown.
+    const unready = Math.max(0, starting - tally.unchecked.size);
+    const restarting = Math.min(unready, tally.unhealthyInDrain);
+    instances.starting += unready - restarting;
+    instances.draining += tally.draining + tally.terminating + restarting;
+    instances.unknown += tally.unknown;
+  }
+  const { state = 'stopped', min_up, needs_attention } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
+  const isPartlyDown = !needs_attention && verdicts.some((each) => each.needs_attention && each.failed > 0);
+  return { service, environment, state: isPartlyDown ? 'degraded' : state, minUp: min_up, instances };
+}
+
+/** Yields the listed services, and those that can need attention without any instance. */
+function* namesIn(catalog: ReadonlyCatalog, failing: Iterable<string>, needed: Iterable<string>): Iterable<string> {
+  for (const service of catalog.allServices())
+    if (beyondPreviews(service) || catalog.dependents.countOf(service.name) > 0) yield service.name;
+  yield* failing;
+  yield* needed;
+  yield* examinedMissing(catalog);
+}
+
+function* findingNodeStates(catalog: ReadonlyCatalog): Sliced<readonly NodeState[]> {
+  const nodes = new Map<string, NodeState>();
+  for (const { node, instance } of nodesIn(catalog)) {
+    const state = isTakenAsUp(instance) ? 'up' : standingOf(instance).hasFailed ? 'down' : 'unknown';
+    nodes.set(node, { node, state, isDraining: instance.maintenance?.draining === true });
+    if (slice.isOver()) yield;
+  }
+  return [...nodes.values()];
+}

@@ -1,0 +1,147 @@
+/** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
+import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
+import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { isFlapping, type Series } from '../../roster/crash-loops.ts';
+import { namesOf } from '../../roster/failures.ts';
+import type { InstanceObservation } from '../../roster/observations.ts';
+import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
+import type { Tally } from './tally.ts';
+
+/** The oldest item comes first in all lists. */
+export interface Shortage {
+  readonly usual: number;
+  readonly vacancies: readonly Vacancy[];
+  /** The vacancies that make the service partly down, or down. */
+  readonly alarming: readonly Vacancy[];
+  readonly failures: readonly Vacancy[];
+  /** The ids of the unhealthy instances that leave no vacancy, and that are not starting. */
+  readonly spare: readonly string[];
+  /** The latest failure of a removed instance that has left no vacancy. */
+  readonly noted: InstanceObservation | undefined;
+  /** The number of listed instances that still have time to become ready. */
+  readonly starting: number;
+  /** The newest instance that has never been ready. */
+  readonly newcomer: InstanceObservation | undefined;
+  /** The failures of a crash loop. The list is empty unless the service is flapping. */
+  readonly loopFailures: Series['failures'];
+}
+
+const noShortage: Shortage = {
+  usual: 0,
+  vacancies: [],
+  alarming: [],
+  failures: [],
+  spare: [],
+  noted: undefined,
+  starting: 0,
+  newcomer: undefined,
+  loopFailures: [],
+};
+
+/** @param covers whether an environment that an instance names belongs to the verdict */
+export function* findingShortage(
+  roster: Roster | undefined,
+  tally: Readonly<Tally>,
+  covers: (environment: Environment | undefined) => boolean,
+  nowMs: number,
+): Sliced<Shortage> {
+  if (!roster || roster.isAtRest)
+    return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
+  const isCovered = ({ of }: RosterEntry): boolean => covers(of.environment);
+  const vacancies = yield* keeping(roster.vacancies.all(), isCovered);
+  const starters = roster.starters.all().filter(isCovered);
+  const failures = vacancies.filter(({ kind }) => kind === 'failure');
+  const counts = {
+    serving: tally.serving,
+    usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
+  };
+  const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
+  const spare: string[] = [];
+  for (const id of tally.unhealthy) {
+    if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);
+    if (slice.isOver()) yield;
+  }
+  const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
+  return {
+    usual: counts.usual,
+    vacancies,
+    alarming:
+      failures.length === vacancies.length ? failures : yield* keeping(vacancies, (each) => isAlarming(each, counts)),
+    failures,
+    spare,
+    noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
+    starting:
+      starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
+    newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
+    loopFailures: roster.failureSeries
+      .filter((series) => isFlapping(series) && covers(series.environment))
+      .flatMap((series) => series.failures),
+  };
+}
+
+/** Returns the roster of a verdict's environment. */
+export function rosterIn(
+  rosters: readonly Roster[],
+  { environment = assumedEnvironment }: EnvironmentVerdict,
+): Roster | undefined {
+  return rosters.find((each) => each.environment === environment);
+}
+
+function* keeping<Item>(items: readonly Item[], isKept: (item: Item) => boolean): Sliced<Item[]> {
+  const kept: Item[] = [];
+  for (const item of items) {
+    if (isKept(item)) kept.push(item);
+    if (slice.isOver()) yield;
+  }
+  return kept;
+}
+
+/** Groups the vacancies by what became of their instances, so that a verdict accounts for any number of them. */
+export function* grouping(vacancies: readonly Vacancy[]): Sliced<readonly VacancyGroup[]> {
+  const groups = [] as { count: number; readonly newest: Vacancy }[];
+  for (const vacancy of vacancies.toReversed()) {
+    if (slice.isOver()) yield;
+    const group = groups.find(({ newest }) => newest.kind === vacancy.kind && newest.of.fate === vacancy.of.fate);
+    if (group) group.count++;
+    else groups.push({ count: 1, newest: vacancy });
+  }
+  return groups.map(({ count, newest: { kind, sinceMs, of } }) => ({
+    kind,
+    fate: of.fate,
+    count,
+    since: formatTimestamp(sinceMs),
+    ...(of.fate !== 'expected' && namesOf(of)),
+  }));
+}
+
+/** What the overview shows of the rosters of a service, in all its environments together. */
+export interface RecentFailures {
+  /** The vacancies that raise an alarm, and whose instances are no longer listed. */
+  readonly expired: readonly Vacancy[];
+  /** The ids of the instances that stop again and again. */
+  readonly flapping: ReadonlySet<string>;
+  /** When the oldest of these troubles began. The time is infinite without any. */
+  readonly sinceMs: number;
+}
+
+const noFailures: RecentFailures = { expired: [], flapping: new Set(), sinceMs: Number.POSITIVE_INFINITY };
+
+export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
+  if (rosters.every(({ departed, failureSeries }) => departed === 0 && !failureSeries.some(isFlapping)))
+    return noFailures;
+  const expired = rosters.flatMap((roster) =>
+    roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
+  );
+  const loops = rosters.flatMap(({ failureSeries }) => failureSeries.filter(isFlapping));
+  return {
+    expired,
+    flapping: new Set(loops.flatMap(({ failures }) => failures.map(({ id }) => id))),
+    sinceMs: expired.reduce(
+      (first, { sinceMs }) => Math.min(first, sinceMs),
+      Math.min(...loops.map((each) => each.sinceMs)),
+    ),
+  };
+}

@@ -1,0 +1,200 @@
+/** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { TopN } from '../../../shared/base/top-n.ts';
+import { areOneService } from '../../../shared/model/consul/spellings.ts';
+import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
+import { environmentOf, minUpOf } from '../../../shared/model/drains/guard.ts';
+import { serverKey, serverOf } from '../../../shared/model/drains/servers.ts';
+import { unpackRegistration } from '../../../shared/model/instance-header.ts';
+import { membersService } from '../../../shared/model/members-service.ts';
+import { isNodeInstance, standsForNodes } from '../../../shared/model/nodes/nodes.ts';
+import type { Unserved } from '../../../shared/model/overview.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { conditionOf, isTakenAsUp, standingOf } from '../../../shared/model/traffic.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { Row } from '../../../state/registry/catalog/rows.ts';
+import { isTerminating } from '../../roster/observations.ts';
+import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
+
+export interface Tally {
+  serving: number;
+  /** The instances that are up, and drain. */
+  draining: number;
+  /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
+  counting: number;
+  /** The servers of the workers that have been counted. It exists only while a service with a minimum is counted. */
+  servers?: Set<string> | undefined;
+  unknown: number;
+  /** The ids of those unknown instances that wait for the first result of a check. */
+  readonly unchecked: Set<string>;
+  /** The draining instances that a verdict lists, in any status. */
+  drained: TopN<Drained> | null;
+  /** The greatest minimum that an instance declares, or 0. */
+  minUp: number;
+  /** The instances that no longer serve because their source ends them. */
+  terminating: number;
+  /** The ids of the other unhealthy instances. */
+  readonly unhealthy: string[];
+  /** How many of those drain. */
+  unhealthyInDrain: number;
+  unserved: Unserved | null;
+  hasLeader: boolean;
+  /** When the oldest serving candidate registered. The time is infinite without such a candidate. */
+  candidateSinceMs: number;
+}
+
+/** The instances without an environment have the key `undefined`. */
+export type Tallies = ReadonlyMap<Environment | undefined, Readonly<Tally>>;
+
+/** The tallies of a smaller service are not cached, because counting again is cheap and saves the memory. */
+const minCachedSize = 8;
+
+/** Each change of a service raises its revision, except for a removal, which lowers its size. */
+const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
+
+export function emptyTally(): Tally {
+  return {
+    serving: 0,
+    draining: 0,
+    unknown: 0,
+    terminating: 0,
+    counting: 0,
+    unchecked: new Set(),
+    drained: null,
+    minUp: 0,
+    unhealthy: [],
+    unhealthyInDrain: 0,
+    unserved: null,
+    hasLeader: false,
+    candidateSinceMs: Number.POSITIVE_INFINITY,
+  };
+}
+
+/**
+ * Returns whether the listed instances certainly give no reason for attention. It reads only one instance, so the
+ * overview can ask this about every service.
+ */
+export function isPlainlyUp(service: ListedService): boolean {
+  const { size, counts } = service;
+  if (service.hasCandidates || service.draining > 0) return false;
+  if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
+  const [first] = service.environments;
+  if (counts.up < size || (first && service.sizeIn(first) < size)) return false;
+  for (const instance of service.headers()) return isReturnedEverywhere(instance, size);
+  return false;
+}
+
+function isKnownToHaveSpare(service: ListedService): boolean {
+  const tallies = cachedTallies(service);
+  return !!tallies && [...tallies.values()].every(({ counting, minUp }) => counting > minUp);
+}
+
+function cachedTallies(service: ListedService): Tallies | undefined {
+  const { revision, size } = service;
+  const known = size >= minCachedSize ? cache.get(service) : undefined;
+  return known?.revision === revision && known.size === size ? known.tallies : undefined;
+}
+
+const firstTallyOf = ({ declaresMinimum }: ListedService): Tally =>
+  Object.assign(emptyTally(), { servers: declaresMinimum ? new Set<string>() : undefined });
+
+export function* tallying(service: ListedService): Sliced<Tallies> {
+  const { revision, size } = service;
+  const known = cachedTallies(service);
+  if (known) return known;
+  const tallies = new Map<Environment | undefined, Tally>();
+  const plain = new Set<Tally>();
+  const tightest = yield* findingTightest(service);
+  for (const instance of service.headers()) {
+    const { environment } = instance.registration.metadata;
+    let tally = tallies.get(environment);
+    if (!tally) {
+      tally = firstTallyOf(service);
+      tallies.set(environment, tally);
+      if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
+    }
+    // A node needs attention as a node (`projections/views/nodes.ts`), so its own instance never counts against its service.
+    if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
+      plain.add(tally);
+      if (standingOf(instance).serves) tally.serving++;
+    } else count(instance, tally, tightest);
+    if (slice.isOver()) yield;
+  }
+  for (const [environment, tally] of tallies) {
+    tally.servers = undefined;
+    if (plain.has(tally) || service.name === membersService) continue;
+    if (tally.serving + tally.draining + tally.unknown === 0) continue;
+    tally.unserved = yield* findingUnserved(service, environment);
+  }
+  if (size >= minCachedSize) cache.set(service, { revision, size, tallies });
+  return tallies;
+}
+
+type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined }> | undefined;
+
+type Minimum = Pick<Tally, 'minUp' | 'counting' | 'servers'>;
+
+/** Returns for each environment the spelling with the fewest spare instances. The verdict states the minimum of that one. */
+function* findingTightest(service: ListedService): Sliced<Tightest> {
+  if (!service.declaresMinimum || !service.clashingSpellings()) return undefined;
+  const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined; size: number }>();
+  for (const instance of service.headers()) {
+    const [environment, spelling] = [environmentOf(instance), instance.registration.consulName];
+    const key = `${environment} ${spelling ?? ''}`;
+    const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0, size: 0, servers: new Set() };
+    groups.set(key, group);
+    group.size++;
+    countForMinimum(instance, group);
+    if (slice.isOver()) yield;
+  }
+  const spareOf = ({ counting, minUp }: Minimum): number => counting - minUp;
+  const all = [...groups.values()];
+  const together = new Set(all.map(({ environment }) => environment));
+  for (const each of together)
+    if (!areOneService(all.filter(({ environment }) => environment === each))) together.delete(each);
+  const guarded = all
+    .filter(({ minUp, environment }) => minUp > 0 && !together.has(environment))
+    .sort((a, b) => spareOf(b) - spareOf(a));
+  return new Map(guarded.map((group) => [group.environment, group]));
+}
+
+function countForMinimum(instance: Row, minimum: Minimum): void {
+  const { serves, countsTowardsMinimum } = standingOf(instance);
+  minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
+  if (!countsTowardsMinimum && !(serves && instance.presumed && conditionOf(instance).health === 'presumed')) return;
+  // Most instances are no workers, and their text shows that without parsing.
+  const { middle, end } = instance.registration;
+  const server = minimum.servers && (end.includes(serverKey) || middle.includes(serverKey)) && serverOf(instance);
+  if (server && minimum.servers?.has(server)) return;
+  if (server) minimum.servers?.add(server);
+  minimum.counting++;
+}
+
+function count(instance: Row, tally: Tally, tightest: Tightest): void {
+  const only = tightest?.get(environmentOf(instance));
+  if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally);
+  const { registration, maintenance } = instance;
+  const { name, id } = registration;
+  const { serves, hasFailed } = standingOf(instance);
+  if (instance.leaderToken !== undefined) tally.hasLeader = true;
+  if (serves && registration.candidate)
+    tally.candidateSinceMs = Math.min(tally.candidateSinceMs, instance.registeredAtMs);
+  // The status of the cluster reports the members that drain or have restarted.
+  if (serves || (name === membersService && !hasFailed)) {
+    tally.serving++;
+    return;
+  }
+  if (maintenance?.draining) {
+    tally.drained ??= new TopN(maxDrained, isListedBefore);
+    tally.drained.take({ registration: unpackRegistration(registration), maintenance });
+    if (hasFailed && !isTerminating(instance)) tally.unhealthyInDrain++;
+  }
+  if (hasFailed && isTerminating(instance)) tally.terminating++;
+  else if (hasFailed) tally.unhealthy.push(id);
+  else if (isTakenAsUp(instance)) tally.draining++;
+  else {
+    tally.unknown++;
+    if (conditionOf(instance).health === 'unchecked') tally.unchecked.add(id);
+  }
+}

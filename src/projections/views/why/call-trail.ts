@@ -1,0 +1,72 @@
+/** Gives the search for causes what callers have reported: whom a service calls, and where those calls fail or work. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
+import { isServing } from '../../../shared/model/traffic.ts';
+import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
+import type { CallRecords } from '../verdict/call-past.ts';
+import { append, type CallFindings } from '../verdict/calls.ts';
+
+const isSame = (one: Environment = assumedEnvironment, other: Environment = assumedEnvironment) => one === other;
+
+export class CallTrail {
+  readonly #records: CallRecords;
+  readonly #findings: CallFindings;
+  /** The key is the name of the calling service. */
+  #failures: Map<string, StoredCallReport[]> | undefined;
+
+  constructor(records: CallRecords, findings: CallFindings) {
+    this.#records = records;
+    this.#findings = findings;
+  }
+
+  /** Returns the failing calls of a service, apart from those at instances that other callers report to work. */
+  *findingLinks(service: string, environment: Environment | undefined): Sliced<FailingLink[]> {
+    const links = yield* findingFailingLinks(this.#records, this.#findings, service, (each) =>
+      isSame(each, environment),
+    );
+    return links.filter(({ called }) => this.#findings.get(called)?.some(({ role }) => role === 'fails'));
+  }
+
+  /** Returns the services at which calls of a service have failed since a time, even if they have no instance any more. */
+  *findingCalled(service: string, environment: Environment | undefined, fromMs: number): Sliced<string[]> {
+    this.#failures ??= yield* this.#readingFailures();
+    return (this.#failures.get(service) ?? []).flatMap(({ name, caller, atMs }) =>
+      atMs >= fromMs && isSame(caller.environment ?? environment, environment) ? name : [],
+    );
+  }
+
+  /**
+   * Returns the serving instances beside the failing ones that were called too, and do not fail now. The record keeps
+   * the last failure of an instance that works again, so a survivor is one without a current failure.
+   */
+  survivorsOf([first]: readonly StoredCallReport[]): InstanceHeader[] {
+    const { catalog, calls } = this.#records;
+    const listed = first && catalog.service(first.name);
+    if (!listed || !calls) return [];
+    const heard = [...calls.callReports.about(listed.name)];
+    const failing = new Set(
+      heard.flatMap((each) => (hasMostlyFailed(each) && calls.nowMs - each.atMs < currentMs ? each.id : [])),
+    );
+    const { environment } = listed.headerOf(first.id)?.registration.metadata ?? {};
+    return heard.flatMap(({ id, lease_id, calls: attempts, failures }) => {
+      const other = failing.has(id) || attempts === 0 ? undefined : listed.headerOf(id);
+      const isComparable = other && isServing(other) && other.registration.metadata.environment === environment;
+      return isComparable && (failures > 0 || other.leaseId === lease_id) ? other : [];
+    });
+  }
+
+  *#readingFailures(): Sliced<Map<string, StoredCallReport[]>> {
+    const byCaller = new Map<string, StoredCallReport[]>();
+    const { callReports } = this.#records.calls ?? {};
+    for (const called of [...(callReports?.services() ?? [])]) {
+      for (const each of [...(callReports?.about(called) ?? [])]) {
+        if (slice.isOver()) yield;
+        if (each.failures > 0) append(byCaller, each.caller.name, each);
+      }
+    }
+    return byCaller;
+  }
+}

@@ -1,0 +1,115 @@
+import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
+import type { Cause } from '../../../shared/model/causes/explanation.ts';
+import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { Loss, LossKind } from './losses.ts';
+import { nodeClauseOf } from './node-cause.ts';
+import type { Outage } from './outages.ts';
+import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
+import { massSilenceAround } from './shared-silence.ts';
+
+const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
+  crash: 'crash',
+  check: 'check',
+  heartbeats: 'heartbeats',
+  drain: 'drain',
+  stop: 'deregistration',
+  restart: 'registry',
+  unchecked: undefined,
+  reported: 'source',
+  unconfirmed: 'source',
+};
+
+export interface OwnCause {
+  readonly cause: Cause | undefined;
+  /** What was recorded, as a clause that can follow "because". */
+  readonly clause: string;
+  /** The period in which the heartbeats stopped, if the registry could not accept them then. */
+  readonly gap?: ClusterEvent | undefined;
+  /** Heartbeats that were refused while the instance seemed silent. */
+  readonly refusal?: RefusedHeartbeats;
+}
+
+/** What the registry knows about itself. */
+export interface RegistryFacts {
+  readonly clusterEvents: readonly ClusterEvent[];
+  readonly refusals: Refusals;
+}
+
+/**
+ * Names the recorded cause of an outage. `contrast.ts` judges the guesses.
+ * @param bootedNode the node that rebooted under the instance
+ */
+export function ownCauseOf(
+  { loss }: Outage,
+  { clusterEvents, refusals }: RegistryFacts,
+  bootedNode?: string,
+): OwnCause {
+  const { kind, instance } = loss;
+  if (bootedNode) return { cause: 'node', clause: `the node ${bootedNode} rebooted` };
+  const refusal = refusalOf(loss, refusals);
+  const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
+  // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.
+  if (refusal && !(refusal.error && (gap || kind === 'restart')))
+    return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
+  if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
+  if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
+  const ofNode = nodeClauseOf(loss);
+  const suspect = gap && !outlastedGrace(loss, gap, clusterEvents) ? gap : undefined;
+  return { cause: ofNode ? 'node' : causeOfKind[kind], clause: ofNode ?? clauseOf(loss), gap: suspect };
+}
+
+/** Describes what was recorded about instances and their node, without a guess. */
+export function ownClauseOf(loss: Loss, refusals: Refusals, labels?: string[]): string {
+  const refusal = refusalOf(loss, refusals);
+  if (refusal) return refusalClauseOf(refusal, loss.instance);
+  return loss.kind === 'restart' && loss.event
+    ? restartClauseOf(loss, labels)
+    : (nodeClauseOf(loss) ?? clauseOf(loss, labels));
+}
+
+export function refusalOf({ kind, instance, event, removal }: Loss, refusals: Refusals): RefusedHeartbeats | undefined {
+  if (kind === 'heartbeats') return refusals.of(instance, event?.atMs);
+  return kind === 'restart' && removal?.type === 'expired' ? refusals.of(instance, removal.atMs) : undefined;
+}
+
+function restartClauseOf(loss: Loss, labels?: string[]): string {
+  const { event, removal, instance } = loss;
+  const restart = registryClauseOf(event);
+  if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss, labels)}`;
+  const { source } = instance.registration;
+  if (source !== undefined) return `${restart}, and the source ${source} was not renewed after that`;
+  return `${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;
+}
+
+/** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
+function registryClauseOf(event: RegistryEvent | undefined): string {
+  return event?.reason ?? writeReason({ kind: 'registry-restarted' });
+}
+
+/** Returns whether the registry accepted no request during the period of this event, or has lost that period. */
+export function isGap({ type, since }: ClusterEvent): boolean {
+  return since !== undefined && (type === 'no_leader' || type === 'restarted' || type === 'restored');
+}
+
+export function gapClauseOf({ type, at, since = at }: ClusterEvent): string {
+  const others = type === 'restored' ? 'was restored from a backup, and lost the time' : 'was down';
+  const state = type === 'no_leader' ? 'had no leader' : others;
+  return `the registry ${state} from ${timeOf(Date.parse(since))} to ${timeOf(Date.parse(at))}`;
+}
+
+/** Returns whether the heartbeats of an instance ended just when the registry could not accept them. */
+function endedHeartbeats(event: ClusterEvent, { instance, event: noticed }: Loss): boolean {
+  if (!isGap(event) || !noticed) return false;
+  const [sinceMs, atMs] = [Date.parse(event.since ?? ''), Date.parse(event.at)];
+  const intervalMs = instance.registration.ttl.heartbeat_interval * 1_000;
+  const dueMs = instance.lastHeartbeatMs + intervalMs;
+  return atMs - sinceMs >= intervalMs && sinceMs <= dueMs && dueMs <= atMs && atMs <= noticed.atMs;
+}
+
+/** An instance that stayed silent through the grace of a mass silence had enough time to return after the gap. */
+function outlastedGrace(loss: Loss, gap: ClusterEvent, events: readonly ClusterEvent[]): boolean {
+  const waitedMs = (loss.event?.atMs ?? 0) - Date.parse(gap.at);
+  return waitedMs > 2 * loss.instance.registration.ttl.unhealthy_after * 1_000 && !!massSilenceAround(loss, events);
+}

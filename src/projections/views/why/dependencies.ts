@@ -1,0 +1,213 @@
+/** The one search for causes in other services. It follows declared dependencies and failing calls alike. */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { isReached } from '../../../shared/model/selector/reach.ts';
+import type { Copies } from '../../../state/registry/sources/copies.ts';
+import type { FailingLink } from '../facts/calls.ts';
+import type { CallTrail } from './call-trail.ts';
+import type { ReadBudget } from './event-reader.ts';
+import { investigate, noticeMs, type Sources } from './investigation.ts';
+import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf, probedMsOf } from './losses.ts';
+import { isPassing, type Outage } from './outages.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** The most dependencies, direct or not, that one explanation examines. */
+export const maxDependencies = 100;
+
+/** The events of a dependency are read this far back, which is enough for its own cause. */
+const lookBackMs = 3_600_000;
+
+/** The first report of a call that timed out can come this much later than that of its own caller. */
+const timeoutSlackMs = 60_000;
+
+/** Something that a dependency can have caused: a failed instance, or failing calls to an instance that serves. */
+export interface Trouble {
+  readonly instance: InstanceHeader;
+  /** The trouble began between these two times. */
+  readonly earliestMs: number;
+  readonly latestMs: number;
+  readonly loss?: Loss | undefined;
+  /** True if the trouble can have begun at any earlier time, because nobody may have called. */
+  readonly mayBeOlder?: boolean;
+}
+
+/** A dependency that failed before the service that needs it. It has an outage, or else the calls to it fail. */
+export type FailedDependency = {
+  readonly service: string;
+  /** The services between the dependent and this dependency, which had not failed by then. */
+  readonly through: readonly string[];
+} & (
+  | { readonly outage: Outage; readonly link?: undefined }
+  | { readonly outage?: undefined; readonly link: FailingLink }
+);
+
+/** The state of one search for failed dependencies. */
+export interface DependencySearch extends Sources {
+  readonly copies: Pick<Copies, 'all'>;
+  /** What callers have reported. It is absent if the trouble is over. */
+  readonly trail?: CallTrail | undefined;
+  /** The search adds the dependencies that had failed here while a peer region served them, each with that region. */
+  readonly servedAbroad: Map<string, string>;
+}
+
+interface Path extends Pick<FailedDependency, 'service' | 'through'> {
+  /** Present if the calls to the service began to fail in time to explain the trouble. */
+  readonly link?: FailingLink | undefined;
+}
+
+/** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
+export async function findFailedDependencies(
+  sources: DependencySearch,
+  first: Trouble | undefined,
+  nowMs: number,
+  budget: ReadBudget,
+): Promise<readonly FailedDependency[]> {
+  const chain: FailedDependency[] = [];
+  const visited = new Set(first && [first.instance.registration.name]);
+  for (let trouble = first; trouble; ) {
+    const found = await findFailedBefore(sources, trouble, visited, nowMs, budget);
+    if (!found) break;
+    chain.push(found);
+    if (found.outage) trouble = troubleOfOutage(found.outage);
+    // What one instance suffers and its peer does not, no dependency of theirs explains.
+    else if (sources.trail?.survivorsOf(found.link.callReports).length) break;
+    else trouble = troubleOfCalls(sources, found.link.callReports, found.link.sinceMs);
+  }
+  return chain;
+}
+
+/** A drain or a clean stop is somebody's decision, which no dependency explains. */
+export function troubleOfOutage({ loss }: Outage): Trouble | undefined {
+  if (!isFailureKind(loss.kind) || !loss.event) return undefined;
+  return { instance: loss.instance, earliestMs: earliestMsOf(loss), latestMs: latestMsOf(loss), loss };
+}
+
+/** A call that got no connection has not reached the program, so no dependency explains its failure. */
+export function troubleOfCalls(
+  { catalog }: Sources,
+  callReports: readonly StoredCallReport[],
+  sinceMs: number,
+): Trouble | undefined {
+  const reached = callReports.find(({ failure }) => failure !== 'connection' && failure !== 'certificate');
+  const instance = reached && catalog.service(reached.name)?.headerOf(reached.id);
+  return instance && { instance, earliestMs: sinceMs, latestMs: sinceMs };
+}
+
+/** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+async function findFailedBefore(
+  sources: DependencySearch,
+  trouble: Trouble,
+  visited: Set<string>,
+  nowMs: number,
+  budget: ReadBudget,
+): Promise<FailedDependency | undefined> {
+  const { catalog, reader } = sources;
+  let level = await reader.run(findingPaths(sources, trouble, trouble.instance, []));
+  if (level.length === 0) return undefined;
+  const atMs = trouble.latestMs;
+  const { environment } = trouble.instance.registration.metadata;
+  const revision = await reader.revisionAt(atMs);
+  const times = { atMs, nowMs, fromMs: atMs - lookBackMs, untilMs: atMs + noticeMs };
+  const inquiry = { ...times, budget, revision, environment, isForDependent: true };
+  const examined = new Set(visited);
+  // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
+  // explains the trouble, those of a later rank need not be read.
+  const rankOf = ({ service, link }: Path) => (link ? 0 : catalog.service(service)?.counts.up ? 2 : 1);
+  while (level.length > 0) {
+    const next: Path[] = [];
+    let first: (FailedDependency & { readonly rank: number }) | undefined;
+    for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
+      const [{ service, through, link }, rank] = [path, rankOf(path)];
+      if (examined.has(service) || examined.size > maxDependencies) continue;
+      if (first && first.rank < rank) break;
+      examined.add(service);
+      const { outage, timeline } = await investigate(sources, { ...inquiry, service });
+      if (outage && explains(outage, trouble) && !(link && outage.end)) {
+        const region = await reader.run(findingServingRegion(sources, service, environment, atMs));
+        if (region !== undefined) sources.servedAbroad.set(service, region);
+        else if (!first?.outage || cameFirst(outage.loss, first.outage.loss))
+          first = { service, through, outage, rank };
+      } else if (link && !first?.outage && link.sinceMs < (first?.link.sinceMs ?? Infinity))
+        first = { service, through, link, rank };
+      if (timeline.latest && next.length < 10 * maxDependencies)
+        next.push(...(await reader.run(findingPaths(sources, trouble, timeline.latest, [...through, service]))));
+    }
+    if (first) {
+      for (const service of [...first.through, first.service]) visited.add(service);
+      return first;
+    }
+    level = next;
+  }
+  return undefined;
+}
+
+/** Returns the services that an instance declares, and those at which the calls of its service have failed. */
+function* findingPaths(
+  { trail }: DependencySearch,
+  trouble: Trouble,
+  instance: InstanceHeader,
+  through: readonly string[],
+): Sliced<Path[]> {
+  const { name, metadata } = instance.registration;
+  const links = trail ? yield* trail.findingLinks(name, metadata.environment) : [];
+  const called = trail ? yield* trail.findingCalled(name, metadata.environment, trouble.earliestMs - shortlyMs) : [];
+  // Callers go around one bad instance, so it does not end their processes.
+  const isHarmless = (link: FailingLink): boolean =>
+    Boolean(trouble.loss && trail?.survivorsOf(link.callReports).length);
+  return [...new Set([...called, ...dependenciesOf(instance)])].slice(0, maxDependencies).map((service) => ({
+    service,
+    through,
+    link: links.find((link) => link.called === service && isInTime(link, trouble) && !isHarmless(link)),
+  }));
+}
+
+export function dependenciesOf(instance: InstanceHeader | undefined): readonly string[] {
+  return instance?.registration.metadata.dependencies ?? [];
+}
+
+/** A dependency is no cause if it failed later, or if the instance had long been running without it. */
+function explains(outage: Outage, trouble: Trouble): boolean {
+  const { loss, latestMs } = trouble;
+  const isFirst = loss ? cameFirst(outage.loss, loss) : earliestMsOf(outage.loss) <= latestMs;
+  const mayBeFirst = isFirst || (outage.loss.kind === 'check' && probedMsOf(outage.loss) < latestMs);
+  if (outage.isPartial || isPassing(outage.loss) || !mayBeFirst || (trouble.mayBeOlder && outage.end)) return false;
+  return followsShortly(trouble, latestMsOf(outage.loop?.latest ?? outage.loss));
+}
+
+/** The same for failing calls. Each caller reports at its own moment, so their first reports can arrive in any order. */
+function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): boolean {
+  const slackMs = callReports.some(({ failure }) => failure === 'timeout') ? timeoutSlackMs : currentMs;
+  // A crash has an exact time, so only the report can be late.
+  const lateMs = trouble.loss?.kind === 'crash' ? reportEveryMs : slackMs;
+  return sinceMs <= trouble.latestMs + lateMs && followsShortly(trouble, sinceMs);
+}
+
+function followsShortly({ loss, earliestMs, mayBeOlder }: Trouble, failedMs: number): boolean {
+  if (mayBeOlder) return true;
+  // A new instance may need a dependency that has long been down. For a new version, the release is the likelier cause.
+  const startMs = !loss || loss.release ? 0 : loss.instance.registeredAtMs;
+  return earliestMs - Math.max(failedMs, startMs) <= shortlyMs;
+}
+
+/** Returns a peer region whose copy of a service serves an environment, and was already there at a time. */
+function* findingServingRegion(
+  { copies }: DependencySearch,
+  service: string,
+  caller: Environment | undefined,
+  atMs: number,
+): Sliced<string | undefined> {
+  for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
+    const copied = catalog.service(service);
+    for (const copy of copied?.headers() ?? []) {
+      const isUsed =
+        !caller || isReached(copy.registration.metadata.environment, caller, (step) => !!copied?.sizeIn(step));
+      if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
+      if (slice.isOver()) yield;
+    }
+  }
+  return undefined;
+}

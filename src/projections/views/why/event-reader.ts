@@ -1,0 +1,219 @@
+import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import { type IndexRow, IndexSearch } from '../../history/event-index.ts';
+import type { History } from '../../history/history.ts';
+import { isLocalEvent, type LocalEvents } from '../../history/local-events.ts';
+
+type Events = readonly RegistryEvent[];
+
+/** 1 reads towards the present, and -1 reads into the past. */
+type Direction = 1 | -1;
+
+/** One read of the archive's index returns this many rows, which cover up to 100 events each. */
+const rowsPerRead = 400;
+
+/** The most reads of the index for one explanation. They cover up to four million events. */
+const maxIndexReads = 100;
+
+/** Reading a page costs 1, and decoding this many of its events costs 1 more. */
+const eventsPerCost = 15;
+
+/** The cost of a page that still waits in memory to be stored. */
+const waitingPageCost = 1 / 32;
+
+const eventsPerBatch = 250;
+
+/** Limits the reads from the archive. The unit is the read of one page. Several walks can share one budget. */
+export interface ReadBudget {
+  left: number;
+}
+
+export interface EventBatch {
+  readonly events: Events;
+  /** It is set at the end of a stretch of the history: the walk has returned all events as far as this time. */
+  readonly reachedMs?: number | undefined;
+}
+
+export interface Walk {
+  /** Selects the events of one service. Without it, the walk returns all events. */
+  readonly service?: string | undefined;
+  /** The first revision to read. */
+  readonly from: number;
+  readonly direction: Direction;
+  /** The walk can end once it has passed this time. */
+  readonly limitMs?: number | undefined;
+  readonly budget: ReadBudget;
+}
+
+/**
+ * Reads the local events for one explanation from memory and from the archive, up to the revision at which it was created.
+ * It keeps the rows of the index that it has read, because an explanation looks at several services in the same period.
+ */
+export class EventReader {
+  readonly lastRevision: number;
+  readonly #recent: LocalEvents;
+  readonly #archive: History['archive'];
+  readonly #scheduler: Scheduler;
+  readonly #requester: Requester;
+  /** Each list has the rows of consecutive pages, latest first. */
+  readonly #rows: (readonly IndexRow[])[] = [];
+  #indexReads = 0;
+  /** The index has no row after this revision. It is infinite until a read of the index has shown that. */
+  #indexedRevision = Number.POSITIVE_INFINITY;
+
+  constructor(history: History, scheduler: Scheduler, requester: Requester) {
+    this.#recent = history.recent;
+    this.#archive = history.archive;
+    this.#scheduler = scheduler;
+    this.#requester = requester;
+    this.lastRevision = history.recent.lastRevision;
+  }
+
+  /** The history has every event after this revision and time. */
+  get start(): { readonly startRevision: number; readonly startMs: number } {
+    return this.#archive && this.#archive.startRevision < this.#recent.startRevision ? this.#archive : this.#recent;
+  }
+
+  async run<T>(work: Sliced<T>): Promise<T> {
+    await this.#scheduler.next(this.#requester);
+    return this.#scheduler.inSlices(work, this.#requester);
+  }
+
+  /** Finds the last revision up to a time by bisection. If a leader's clock went back, it finds one of several. */
+  async revisionAt(atMs: number): Promise<number> {
+    let [low, high] = [this.start.startRevision, this.lastRevision];
+    if (atMs >= this.#recent.startMs) low = Math.min(high, this.#recent.startRevision);
+    let page: Events = [];
+    while (low < high) {
+      const middle = low + Math.ceil((high - low) / 2);
+      const isWanted = ({ revision }: RegistryEvent) => revision === middle;
+      const isRecent = middle > this.#recent.startRevision;
+      if (!isRecent && !page.some(isWanted)) page = (await this.#archive?.around(middle, this.#requester.client)) ?? [];
+      const middleMs = isRecent ? this.#recent.timeOf(middle) : (page.find(isWanted)?.atMs ?? 0);
+      if (middleMs <= atMs) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+
+  /**
+   * Yields batches of events in the order of the walk.
+   * @returns whether the walk reached its limit or the end of the history, and did not run out of its budget
+   */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  async *walk(walk: Walk): AsyncGenerator<EventBatch, boolean> {
+    const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service, budget } = walk;
+    const search = new IndexSearch({ services: service === undefined ? [] : [service] });
+    const isPast = (atMs: number | undefined) => atMs !== undefined && (atMs - limitMs) * direction > 0;
+    let position = walk.from;
+    let rows: readonly IndexRow[] = [];
+    let next = 0;
+    for (let step = 1; position > this.start.startRevision && position <= this.lastRevision; step++) {
+      if (position > this.#recent.startRevision) {
+        const { events, end } = await this.run(this.#readingRecent(service, position, direction));
+        for (let at = 0; at < events.length; at += eventsPerBatch) {
+          const batch = events.slice(at, at + eventsPerBatch);
+          yield { events: batch };
+          if (isPast(batch.at(-1)?.atMs)) return true;
+        }
+        position = end;
+        if (direction > 0 || position > this.#recent.startRevision || position <= this.start.startRevision) continue;
+        if (isPast(this.#recent.startMs)) return true;
+        yield { events: [], reachedMs: this.#recent.startMs };
+        continue;
+      }
+      if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
+      if (!covers(rows[next], position)) {
+        if (rows.length > 0) yield { events: [], reachedMs: rows[next - 1]?.firstMs };
+        rows = await this.#rowsFrom(position, direction);
+        next = 0;
+        if (rows.length > 0 || step % 16 === 0) await this.#scheduler.next(this.#requester);
+      }
+      const row = rows[next++];
+      if (row && !search.mayMatch(row)) {
+        if (isPast(row.firstMs)) return true;
+        position = (direction > 0 ? row.lastRevision : row.firstRevision) + direction;
+        continue;
+      }
+      const part = await this.#read(row, position, search.names, budget);
+      if (!part) return false;
+      const events = part
+        .filter(isLocalEvent)
+        .filter(
+          ({ revision, instance }) =>
+            (revision - position) * direction >= 0 &&
+            revision <= this.lastRevision &&
+            (service === undefined || instance.registration.name === service),
+        );
+      if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
+      if (isPast(row?.firstMs ?? part[0]?.atMs)) return true;
+      const [first, last] = row ? [row.firstRevision, row.lastRevision] : [part[0]?.revision, part.at(-1)?.revision];
+      position = ((direction > 0 ? last : first) ?? position) + direction;
+    }
+    return true;
+  }
+
+  async #read(row: IndexRow | undefined, revision: number, names: readonly string[], budget: ReadBudget) {
+    const { client, check } = this.#requester;
+    const page = await (row ? this.#archive?.pageOf(row, names, client) : this.#archive?.around(revision, client));
+    check?.();
+    budget.left -= revision > this.#indexedRevision ? waitingPageCost : 1 + (page?.length ?? 0) / eventsPerCost;
+    return page;
+  }
+
+  /** Returns events from memory, and the revision with which the walk continues after them. */
+  *#readingRecent(
+    service: string | undefined,
+    from: number,
+    direction: Direction,
+  ): Sliced<{ events: Events; end: number }> {
+    const recent = this.#recent;
+    const events: RegistryEvent[] = [];
+    let end = from;
+    if (service === undefined) {
+      for (
+        ;
+        end > recent.startRevision && end <= this.lastRevision && events.length < eventsPerBatch;
+        end += direction
+      ) {
+        const event = recent.localAt(end);
+        if (event) events.push(event);
+        else if (slice.isOver()) yield;
+      }
+      return { events, end };
+    }
+    for (const event of recent.ofService(service)) {
+      if (slice.isOver()) yield;
+      if (event.revision <= this.lastRevision && (event.revision - from) * direction >= 0) events.push(event);
+    }
+    // The memory may have dropped events during a pause. The walk then reads them from the archive.
+    if (from <= recent.startRevision) return { events: [], end };
+    if (direction > 0) return { events: events.reverse(), end: this.lastRevision + 1 };
+    return { events, end: Math.min(recent.startRevision, (events.at(-1)?.revision ?? from + 1) - 1) };
+  }
+
+  /** Returns rows in the order of the walk, from the row with this revision on. Pages that wait to be stored have none. */
+  async #rowsFrom(revision: number, direction: Direction): Promise<readonly IndexRow[]> {
+    if (revision > this.#indexedRevision) return [];
+    const hasRevision = (rows: readonly IndexRow[]) =>
+      revision <= (rows[0]?.lastRevision ?? 0) && revision >= (rows.at(-1)?.firstRevision ?? 0);
+    let rows = this.#rows.find(hasRevision);
+    // A walk towards the present first tries to read ahead, which fails if the pages have few events.
+    for (const ahead of direction > 0 ? [rowsPerRead * 50, rowsPerRead, 1] : [1]) {
+      if (rows) break;
+      const read = (await this.#archive?.index(revision + ahead, rowsPerRead, this.#requester.client)) ?? [];
+      this.#indexReads++;
+      if (hasRevision(read)) this.#rows.push(read);
+      else if (read[0] && read[0].lastRevision < revision) this.#indexedRevision = read[0].lastRevision;
+      rows = this.#rows.find(hasRevision);
+    }
+    const at = rows?.findIndex((row) => covers(row, revision)) ?? -1;
+    if (!rows || at < 0) return [];
+    return direction > 0 ? rows.slice(0, at + 1).reverse() : rows.slice(at);
+  }
+}
+
+function covers(row: IndexRow | undefined, revision: number): boolean {
+  return row !== undefined && row.firstRevision <= revision && revision <= row.lastRevision;
+}

@@ -1,0 +1,100 @@
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { nearestName } from '../../../shared/base/text/nearest-name.ts';
+import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
+import { type Cause, causes, type Explanation } from '../../../shared/model/causes/explanation.ts';
+import type { Verdict } from '../../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { isRemoval } from '../../roster/observations.ts';
+import { gapClauseOf, isGap } from './causes.ts';
+import { factsOfRegistry, startMsOf } from './facts.ts';
+import type { Inquiry, Investigation } from './investigation.ts';
+import { findingLast } from './outages.ts';
+import { sentence, timeOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** The most names of services that are compared with an unknown name. */
+const maxComparedNames = 20_000;
+
+/**
+ * Says what the history shows for a service that had no outage. For the present, the summary follows the verdict.
+ * @param verdict is absent if the question is about an earlier time
+ */
+export function* explainingNoOutage(
+  catalog: ReadonlyCatalog,
+  { service, atMs, nowMs, environment }: Inquiry,
+  { timeline, past, searchedMs, hasEarlier }: Investigation,
+  clusterEvents: readonly ClusterEvent[],
+  verdict: Verdict | undefined,
+): Sliced<Explanation> {
+  const where = environment ? ` in ${environment}` : '';
+  const askedMs = atMs ?? nowMs;
+  const near = clusterEvents.filter(
+    (event) => startMsOf(event) <= askedMs && Date.parse(event.at) >= askedMs - shortlyMs,
+  );
+  const answer = (summary: string) => ({
+    service,
+    summary,
+    facts: timeline.latest ? factsOfRegistry(near) : [],
+    affected: [],
+  });
+  const since = `since ${timeOf(searchedMs)}`;
+  if (!timeline.latest) {
+    const isAbroad = verdict?.region !== undefined;
+    const isKnown = isAbroad || catalog.has(service) || past.events.length > 0;
+    const similar = isKnown ? null : yield* findingSimilar(catalog, service);
+    const unknown = `${verdict ? 'It' : service} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
+    return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
+  }
+  if (atMs === undefined) {
+    const rest = hasEarlier ? 'Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
+    const recentGap = near.findLast(isGap);
+    const but = recentGap ? sentence(gapClauseOf(recentGap)) : '';
+    const cause = verdict && recordedCauseOf(verdict);
+    return { ...answer(`${but} ${rest}`.trim()), ...(cause && { cause }) };
+  }
+  const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
+  if (gap) {
+    const summary = `${sentence(gapClauseOf(gap))} It has no record of ${service} in that time.`;
+    return { ...answer(summary), cause: 'registry', began_at: gap.since, ended_at: gap.at };
+  }
+  const hadInstance =
+    past.unseen > 0 ||
+    (yield* findingLast(past.initial, timeline.includes)) >= 0 ||
+    (yield* findingLast(
+      past.events,
+      (event) => event.atMs <= atMs && !isRemoval(event) && timeline.includes(event.instance),
+    )) >= 0;
+  const { downtimes } = timeline;
+  const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
+  const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];
+  if (timeline.census.alarming.length > 0) return answer(`${service} lacked instances${where} at ${timeOf(atMs)}.`);
+  const sentences = [
+    hadInstance
+      ? `The history shows no outage of ${service}${where} at ${timeOf(atMs)}.`
+      : `${service} had no instance${where} at ${timeOf(atMs)}, and the history shows none before that.`,
+    ...(before ? [`An earlier outage began at ${timeOf(before.atMs)}.`] : []),
+    ...(after ? [`A later outage began at ${timeOf(after.atMs)}.`] : []),
+  ];
+  return answer(sentences.join(' '));
+}
+
+/** The roster knows a failure from before this member's history, as on a member that has received a snapshot. */
+function recordedCauseOf({ state, failure, region }: Verdict): Cause | undefined {
+  if (!failure || region !== undefined || (state !== 'down' && state !== 'degraded')) return undefined;
+  if (failure.kind === 'reboot' || failure.kind === 'restart') return 'deregistration';
+  return failure.node === undefined ? causes.find((cause) => cause === failure.kind) : 'node';
+}
+
+function* findingSimilar(catalog: ReadonlyCatalog, service: string): Sliced<string | null> {
+  // Two swapped letters have a distance of 2, which the default allows only in long names.
+  const maxDistance = Math.max(service.length > 3 ? 2 : 1, Math.floor(service.length / 3));
+  let best: string | null = null;
+  let left = maxComparedNames;
+  for (const { name } of catalog.allServices()) {
+    if (left-- === 0) break;
+    if (slice.isOver(longStep / 4)) yield;
+    if (nearestName(service, [name], maxDistance))
+      best = nearestName(service, best ? [best, name] : [name], maxDistance);
+  }
+  return best;
+}

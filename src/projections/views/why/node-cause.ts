@@ -1,0 +1,56 @@
+/** Describes a loss that the node of an instance has caused, so that all its services get one explanation. */
+
+import { shortLine } from '../../../shared/base/text/printable.ts';
+import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
+import { nodeProblemText, silenceText } from '../../../shared/model/nodes/node-problems.ts';
+import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { Overview } from '../../../shared/model/overview.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
+import { nodeInstanceOf } from '../nodes.ts';
+import type { Loss } from './losses.ts';
+import { forcedIn, quoted, sentence, timeOf } from './sentences.ts';
+
+/** Returns a clause on the node if an instance failed through its node. */
+export function nodeClauseOf({ kind, instance }: Loss): string | undefined {
+  const node = kind === 'heartbeats' || kind === 'check' ? failedNodeOf(instance) : undefined;
+  if (node === undefined) return undefined;
+  const check = failingCheckOf(instance);
+  if (!check) return silenceText(node);
+  return `the check ${shortLine(check.id, 200)} of the node ${node} failed${check.output ? ` with ${quoted(check.output)}` : ''}`;
+}
+
+/** Returns a clause on the node if a draining instance is on a node that is in maintenance now. */
+export function maintenanceClauseOf(
+  catalog: ReadonlyCatalog,
+  instance: Instance,
+  event?: RegistryEvent,
+): string | undefined {
+  const own = nodeInstanceOf(catalog, instance);
+  return own && drainsWith(instance, own) ? maintenanceOf(own) + forcedIn(event) : undefined;
+}
+
+/** Returns whether an instance drains because its node does. The drain of a node gives all its instances one time. */
+function drainsWith({ maintenance }: Instance, { maintenance: ofNode }: Instance): boolean {
+  if (maintenance?.reason !== undefined) return ofNode?.reason !== undefined;
+  return maintenance?.drainedAtMs !== undefined && maintenance.drainedAtMs === ofNode?.drainedAtMs;
+}
+
+function maintenanceOf({ registration, maintenance }: Instance): string {
+  const text = maintenance?.reason ?? maintenance?.note;
+  const what = maintenance?.reason === undefined ? 'was drained' : 'went into maintenance';
+  return `the node ${nodeNameOf(registration)} ${what}${text ? ` with the reason ${quoted(text)}` : ''}`;
+}
+
+/** Answers a question about the service whose instances stand for the nodes. */
+export function summaryOfNodes({ node_problems: problems = [] }: Pick<Overview, 'node_problems'>): string {
+  return [
+    'The instances of this service stand for the nodes, which "chora-manifest nodes" lists.',
+    ...problems.map((each) =>
+      sentence(
+        `the node ${each.node} has needed attention since ${timeOf(Date.parse(each.since))}: ${nodeProblemText(each)}`,
+      ),
+    ),
+    ...(problems.length === 0 ? ['No node needs attention now.'] : []),
+  ].join(' ');
+}

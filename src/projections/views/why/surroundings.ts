@@ -1,0 +1,189 @@
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
+import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
+import { standingOf } from '../../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { append } from '../verdict/calls.ts';
+import type { ReadBudget, Walk } from './event-reader.ts';
+import { noticeMs, type Sources } from './investigation.ts';
+import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
+import type { Outage } from './outages.ts';
+import { findingSharedSilence, type SharedSilence } from './shared-silence.ts';
+
+/** The most events of other services that one walk examines. */
+const maxEvents = 10_000;
+
+/** The most dependents, direct or not, that are considered. */
+const maxDependents = 1_000;
+
+/** The most dependents whose own events are read, if the outage spans too many events to read them all. */
+const maxReadDependents = 30;
+
+/** The events of such a dependent are read for this long after the start of the outage, and all events as long before. */
+const spreadMs = 3_600_000;
+
+/** Failures within this time of each other count as simultaneous. */
+export const togetherMs = 60_000;
+
+/** A region is named only if this many services failed there together, as in the overview. */
+const minServicesOfRegion = 3;
+
+/** What happened to other services during an outage. */
+export interface OutageSurroundings {
+  /** The first failure of each dependent that failed during the outage, oldest first. */
+  readonly affected: readonly Loss[];
+  /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
+  readonly region: { readonly name: string; readonly others: readonly string[] } | undefined;
+  /** The failures of all services that were read, and the services that need this one, directly or not. */
+  readonly failures: readonly Loss[];
+  readonly dependents: ReadonlySet<string>;
+  /** The first failure of each other service that was too close to this one to be chance. */
+  readonly together: readonly Loss[];
+  readonly silence?: SharedSilence | undefined;
+}
+
+export async function findSurroundings(
+  sources: Sources,
+  outage: Outage,
+  budget: ReadBudget,
+): Promise<OutageSurroundings> {
+  const { reader, catalog } = sources;
+  const { loss } = outage;
+  const event = outage.begin ?? loss.event;
+  if (!event) return { affected: [], region: undefined, failures: [], dependents: new Set(), together: [] };
+  const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
+  const share = (part: number) => ({ left: budget.left * part });
+  const from = event.revision;
+  const before = await readFailures(sources, {
+    from,
+    direction: -1,
+    limitMs: event.atMs - spreadMs,
+    budget: share(0.2),
+  });
+  const onward = { from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
+  const after = await readFailures(sources, { ...onward, budget: share(0.4) });
+  const failures = before.failures.reverse().concat(after.failures);
+  const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
+  const isAffected = (failure: Loss) => {
+    const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
+    return (
+      (!other || isReached(own, other, (step) => !!catalog.service(nameOf(loss))?.sizeIn(step))) &&
+      cameFirst(loss, failure) &&
+      latestMsOf(failure) <= endMs
+    );
+  };
+  const affected = await reader.run(
+    findingFirstOfEach(failures, (each) => dependents.has(nameOf(each)) && isAffected(each)),
+  );
+  const unread = after.isComplete ? [] : [...dependents].filter((name) => !affected.has(name));
+  const rest = share(0.4);
+  const limitMs = Math.min(onward.limitMs, event.atMs + spreadMs);
+  for (const service of unread.slice(0, maxReadDependents)) {
+    const failure = (
+      await readFailures(sources, { ...onward, limitMs, service, budget: rest }, isAffected)
+    ).failures.find(isAffected);
+    if (failure) affected.set(service, failure);
+  }
+  const silence = await reader.run(findingSharedSilence(loss, failures));
+  const together = await reader.run(findingTogether(loss, failures));
+  const region = findRegion(loss, together, affected);
+  return { affected: [...affected.values()], silence, failures, dependents, together, region };
+}
+
+/** A large fleet has a failure in every minute. So the window shrinks until chance fills it once in twenty times. */
+function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonly Loss[]> {
+  const failedMs = latestMsOf(loss);
+  const earlier = failures.map((each) => failedMs - latestMsOf(each)).filter((ms) => ms > togetherMs && ms <= spreadMs);
+  const windowMs = Math.min(togetherMs, spreadMs / (40 * earlier.length));
+  const own = loss.instance.registration.metadata.environment;
+  const isTogether = (other: Loss) =>
+    nameOf(other) !== nameOf(loss) &&
+    Math.abs(latestMsOf(other) - failedMs) <= windowMs &&
+    isServing(other.event?.previous ?? null) &&
+    (!own || isReachable(other.instance.registration.metadata.environment, own));
+  return isFailureKind(loss.kind) ? [...(yield* findingFirstOfEach(failures, isTogether)).values()] : [];
+}
+
+/** @param isEnough ends the walk at the first failure that it accepts */
+async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure: Loss) => boolean = () => false) {
+  const failures: Loss[] = [];
+  const batches = reader.walk(walk);
+  // A check that was failing before a restart of the registry fails again after it, which is no new failure.
+  const failing = new Set<number>();
+  for (let read = 0; read < maxEvents; ) {
+    const step = await batches.next();
+    if (step.done) return { failures, isComplete: step.value };
+    read += step.value.events.length;
+    const found = step.value.events.flatMap((event) => {
+      const { instance, previous } = event;
+      if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
+        failing.add(instance.leaseId);
+      else if (failing.delete(instance.leaseId)) return [];
+      return failureOf(event);
+    });
+    failures.push(...found);
+    if (found.some(isEnough)) break;
+  }
+  return { failures, isComplete: false };
+}
+
+/** Returns the failure with which an event takes an instance out of service, if it does. */
+function failureOf(event: RegistryEvent): Loss[] {
+  const { instance, previous } = event;
+  if (isNodeInstance(instance.registration)) return [];
+  // An instance that is `unknown` after a restart may have failed long before, and its removal says nothing new.
+  if ((previous && standingOf(previous).hasFailed) || (previous?.status === 'unknown' && event.type === 'expired'))
+    return [];
+  const kind = kindOfChange(event);
+  return kind && isFailureKind(kind) ? [{ kind, instance, event, release: undefined }] : [];
+}
+
+/** A dependent that is gone has left the catalog, so its dependencies are taken from the event of its failure. */
+export function* findingDependents(
+  catalog: ReadonlyCatalog,
+  service: string,
+  failures: readonly Loss[],
+): Sliced<ReadonlySet<string>> {
+  const failed = new Map<string, string[]>();
+  for (const [name, { instance }] of yield* findingFirstOfEach(failures, () => true)) {
+    for (const dependency of instance.registration.metadata.dependencies ?? []) {
+      if (slice.isOver()) yield;
+      append(failed, dependency, name);
+    }
+  }
+  const found = new Set([service]);
+  for (const name of found) {
+    for (const dependent of [...(failed.get(name) ?? []), ...(catalog.dependents.of(name) ?? [])]) {
+      if (slice.isOver()) yield;
+      if (found.size <= maxDependents) found.add(dependent);
+    }
+  }
+  found.delete(service);
+  return found;
+}
+
+function* findingFirstOfEach(
+  failures: readonly Loss[],
+  isWanted: (failure: Loss) => boolean,
+): Sliced<Map<string, Loss>> {
+  const first = new Map<string, Loss>();
+  for (const failure of failures) {
+    if (slice.isOver()) yield;
+    if (!first.has(nameOf(failure)) && isWanted(failure)) first.set(nameOf(failure), failure);
+  }
+  return first;
+}
+
+function findRegion(
+  loss: Loss,
+  together: readonly Loss[],
+  affected: ReadonlyMap<string, Loss>,
+): OutageSurroundings['region'] {
+  const name = loss.instance.registration.metadata.region;
+  if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;
+  const placed = together.filter(({ kind, instance }) => kind !== 'crash' && instance.registration.metadata.region);
+  const others = placed.filter(({ instance }) => instance.registration.metadata.region === name).map(nameOf);
+  const isRegional = others.length + 1 >= minServicesOfRegion && others.length > 2 * (placed.length - others.length);
+  return isRegional && others.some((other) => !affected.has(other)) ? { name, others } : undefined;
+}

@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+import { watchResponseBytes } from '../../../src/api/grpc/change-bytes.ts';
+import { decodeEvents, encodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
+import { toChangeEvent } from '../../../src/projections/history/watching.ts';
+import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
+import { toWatchResponse } from '../../../src/shared/grpc-messages/watch-messages.ts';
+import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
+import { blocksLevel } from '../../../src/state/registry/levels.ts';
+import { MachineDriver, registration } from '../../harness/machine-driver.ts';
+
+/** Returns a registration, a restart of the cluster, a heartbeat, a drain, a new version and a removal of two instances. */
+function someEvents(): RegistryEvent[] {
+  const machine = new MachineDriver();
+  machine.openTerm(1, false);
+  return ['a', 'b'].flatMap((id, position) => {
+    const register = (description: string) =>
+      machine.apply({
+        type: 'register',
+        registration: registration('web', id, { description }),
+        validateDependencies: false,
+      });
+    return [
+      register('the first text'),
+      machine.openTerm(2 + position, true),
+      machine.apply({ type: 'heartbeats', leaseIds: [machine.state.catalog.leaseIdOf('web', id) ?? 0] }),
+      machine.apply({ type: 'set-maintenance', name: 'web', id, draining: true }),
+      register('another text'),
+      machine.apply({ type: 'deregister', name: 'web', id, leaseId: null }),
+    ].flatMap(({ events }) => events);
+  });
+}
+
+test('a compact page has the same events, and each registration once in an event', () => {
+  const events = someEvents();
+  const [whole, compact] = [encodeEvents(events), encodeEvents(events, true)];
+  expect(decodeEvents(compact)).toEqual(decodeEvents(whole));
+  expect(decodeEvents(compact, ['b'])).toEqual(decodeEvents(whole).slice(6));
+  expect([whole, compact].map((text) => text.split('the first text').length - 1)).toEqual([16, 10]);
+  // Other members can run an earlier release, so they get whole pages.
+  expect(encodeEvents(decodeEvents(compact))).toBe(whole);
+});
+
+test('a page with a block has the same events, and equal metadata once', () => {
+  const events = someEvents();
+  const page = encodePage(events, blocksLevel);
+  expect(decodeEvents(page)).toEqual(events);
+  expect(page.split('the first text')).toHaveLength(2);
+  // The events of 'b' use metadata that is stored with a skipped event of 'a'.
+  expect(decodeEvents(page, ['b'])).toEqual(events.slice(6));
+  expect(decodeEvents(page, ['web'])).toEqual(events);
+  expect(encodeEvents(decodeEvents(page))).toBe(encodeEvents(events));
+});
+
+test('a page has no block while a member may still go back to a release that cannot read blocks', () => {
+  const events = someEvents();
+  expect(encodePage(events, 9)).toBe(encodeEvents(events, true));
+  expect(encodePage(events, 8)).toBe(encodeEvents(events));
+});
+
+test('a change that is encoded in parts is the same message as one that is encoded at once', () => {
+  const { serialize, deserialize } = messageOf('manifest.v1.WatchResponse');
+  for (const filter of [{}, { status: 'up' }] as const) {
+    for (const event of someEvents()) {
+      const response = toWatchResponse(toChangeEvent(event, filter));
+      expect(deserialize(watchResponseBytes(response))).toEqual(deserialize(serialize(response)));
+    }
+  }
+});

@@ -1,0 +1,231 @@
+import { beforeEach, expect, test } from 'vitest';
+import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import type { Metadata } from '../../../src/shared/model/records.ts';
+import { countText } from '../../../src/shared/model/verdict.ts';
+import { captureOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
+import { Stage } from './stage.ts';
+
+const day = 86_400;
+let stage: Stage;
+beforeEach(() => {
+  stage = new Stage();
+});
+
+function run(ids: string, metadata: Metadata = {}) {
+  for (const id of ids) stage.start(`web/${id}`, { host: `host-${id}`, ...metadata });
+  stage.wait(day);
+}
+
+function stop(ids: string) {
+  for (const id of ids) stage.stop(`web/${id}`, 'stopped by SIGTERM');
+}
+
+function overview() {
+  const { catalog, position, rosters } = stage.state;
+  return inOneGo(makingOverview(catalog, position, stage.history.recent, { rosters })).value;
+}
+
+test('clean stops are stated for an hour, and raise no alarm', () => {
+  run('abcdef');
+  stop('abcd');
+  stage.drain('web/e');
+  expect(stage.verdict().needs_attention).toBe(false);
+  expect(countText(stage.verdict())).toMatch(/^1 of 6 .*e is drained, and 4 were stopped/);
+  stage.wait(3_600);
+  expect(stage.verdict().served_before).toBe(2);
+});
+
+test('the minimum outlives the last instance by seven days', () => {
+  run('abc', { min_up: 2 });
+  stop('abc');
+  stage.wait(7 * day - 1);
+  expect(overview().problems).toMatchObject([
+    { kind: 'down', verdict: { state: 'down', min_up: 2, ends_with_expect: true } },
+  ]);
+  stage.wait(1);
+  expect(overview().problems).toEqual([]);
+  expect(captureOf(stage.state).rosters).toEqual([]);
+});
+
+test('the overview names a long-running service that has vanished, and no finished job', () => {
+  run('ab');
+  stage.start('job');
+  stage.wait(600);
+  stage.stop('job', 'exit code 0');
+  stop('ab');
+  expect(overview()).toMatchObject({ problems: [], vanished_services: [{ service: 'web' }], instances_lost: 2 });
+});
+
+test.each([
+  ['a boot', 'second', { state: 'degraded', failure: { kind: 'reboot', instance: 'a' } }],
+  ['a restart of the agent', 'first', { state: 'up' }],
+])('an instance that stops before %s and does not return', (_title, claim, verdict) => {
+  stage.startAgent('host-a', 'first');
+  run('abc');
+  stop('a');
+  stage.wait(60);
+  stage.startAgent('host-a', claim);
+  expect(stage.verdict().state).toBe('up');
+  stage.wait(540);
+  expect(stage.verdict()).toMatchObject(verdict);
+});
+
+test('a scale-in does not revive a repaired crash', () => {
+  run('abcd');
+  stage.crash('web/a');
+  stage.start('web/e');
+  stop('b');
+  expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0, serving: 3, served_before: 4 });
+});
+
+test.each([{ environment: 'production' }, { region: 'eu' }] as const)(
+  'an instance that returns with %o fills its place',
+  (metadata) => {
+    run('a');
+    stage.crash('web/a');
+    stage.start('web/a', { host: 'host-a', ...metadata });
+    expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0 });
+  },
+);
+
+test('an instance that moves to another environment takes its minimum along', () => {
+  run('a', { min_up: 1 });
+  stage.start('web/a', { host: 'host-a', min_up: 1, environment: 'staging' });
+  expect(stage.verdict()).toMatchObject({ state: 'up', environment: 'staging', others: [{ state: 'stopped' }] });
+});
+
+test('instances flap side by side, even after the single failure of another one', () => {
+  run('abcd');
+  for (const id of 'abcbcbc') {
+    stage.wait(30, `web/${id}`);
+    stage.lapse(`web/${id}`);
+    stage.beat(`web/${id}`);
+  }
+  expect(overview().problems).toMatchObject([{ kind: 'flapping', affected: ['b', 'c'] }]);
+});
+
+test('a rollback ends a crash loop, and a peer that returns from a drain does not', () => {
+  run('ab');
+  stage.start('web/a', { version: '2.0.0' });
+  for (let crash = 0; crash < 3; crash++) {
+    stage.crash('web/a');
+    for (const draining of [true, false]) stage.drain('web/b', draining);
+    stage.start('web/a', { version: '2.0.0' });
+  }
+  expect(stage.verdict().state).toBe('flapping');
+  stop('a');
+  stage.start('web/c');
+  expect(stage.verdict().state).toBe('up');
+});
+
+test('a drained instance may be killed', () => {
+  run('ab');
+  stage.drain('web/a');
+  stage.stop('web/a', 'exit code 137');
+  expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0 });
+});
+
+test('a process that returns before its death is noticed does not repair another instance', () => {
+  run('abc');
+  stage.crash('web/b');
+  stage.start('web/new', { host: 'host-a' });
+  stage.lapse('web/a', 'removed');
+  expect(stage.verdict()).toMatchObject({ failed: 1, failure: { instance: 'b' }, spare_failure: { instance: 'a' } });
+});
+
+test('the first instance that returns after a long outage does not end the count of the others', () => {
+  for (const id of 'abc') stage.start(`web/${id}`);
+  stage.wait(86_400);
+  for (const id of 'abc') stage.crash(`web/${id}`);
+  stage.wait(7_200);
+  stage.start('web/a');
+  stage.wait(3_599);
+  expect(stage.verdict()).toMatchObject({ state: 'up', serving: 1, served_before: 3 });
+  stage.wait(1);
+  expect(stage.verdict().served_before).toBeUndefined();
+});
+
+test.each([{}, { min_up: 1 }])('a service with %o stays retired when its hosts are then switched off', (metadata) => {
+  for (const id of 'ab') stage.start(`web/${id}`, metadata);
+  stage.wait(86_400);
+  stage.apply({ type: 'expect', name: 'web', environment: 'production', count: 0 });
+  stage.wait(5);
+  for (const to of ['unhealthy', 'removed'] as const) for (const id of 'ab') stage.lapse(`web/${id}`, to);
+  expect(stage.verdict()).toMatchObject({ state: 'stopped', needs_attention: false });
+});
+
+test('a lease time with a fraction of a millisecond leaves the first snapshot after an upgrade readable', () => {
+  stage = new Stage({}, undefined, 11);
+  const ttl = { heartbeat_interval: 10 / 3, unhealthy_after: 20 / 3, remove_after: 3_600 };
+  stage.apply({ type: 'register', registration: { ...registration('web', 'a'), ttl }, validateDependencies: false });
+  stage.wait(10, 'web/a');
+  stage.lapse('web/a');
+  Object.assign(stage, { state: throughSnapshot(stage.state) });
+  stage.apply({ type: 'raise-level', featureLevel: 12 });
+  expect(throughSnapshot(stage.state).rosters.of('web')[0]?.usual).toBe(1);
+});
+
+test('a verdict on only a part of a roster does not offer its own count to expect', () => {
+  run('ab');
+  run('cde', { environment: 'production' });
+  stage.crash('web/c');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2 });
+  expect(stage.verdict().ends_with_expect).toBeUndefined();
+});
+
+test('a safe restart soon after a scale-out does not hide a later crash', () => {
+  run('ab');
+  stage.start('web/c');
+  stage.wait(540);
+  for (const draining of [true, false])
+    stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining, force: true, restart: true });
+  stage.wait(360);
+  stage.crash('web/b');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2, served_before: 3 });
+});
+
+/** The instance `a` is killed, and `c` takes its address. Somebody drains an instance before the silence of `a` is noticed. */
+function drainBesideDeadId(drained: string) {
+  run('ab');
+  stage.start('web/c', { host: 'host-a' });
+  stage.wait(2, 'web/a');
+  stage.drain(drained);
+  stage.wait(2, 'web/a');
+  stage.lapse('web/a');
+}
+
+test.each(['web/b', 'web/c'])('a dead id raises no alarm if %s is drained before its silence is noticed', (drained) => {
+  drainBesideDeadId(drained);
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ fate: 'drained' }] });
+  stage.drain(drained, false);
+  expect(stage.verdict()).toMatchObject({ state: 'up', serving: 2 });
+  expect(stage.verdict().vacancies).toBeUndefined();
+});
+
+test('level 13 gives the vacancy to the dead id, as the members of 0.6.0 do', () => {
+  stage = new Stage({}, undefined, 13);
+  drainBesideDeadId('web/b');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', vacancies: [{ fate: 'unhealthy' }] });
+});
+
+test('a peer behind a load balancer raises the alarm if it falls silent after the drain of a replaced instance', () => {
+  for (const id of 'ab') stage.start(`web/${id}`, { host: 'balancer' });
+  stage.wait(day);
+  stage.start('web/c', { host: 'balancer' });
+  stage.drain('web/b');
+  stage.wait(2);
+  stage.lapse('web/a');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'a' } });
+});
+
+test('a safe restart awaits no killed worker that it has drained beside its successor', () => {
+  const startWorker = (id: string) => stage.start(`web/${id}`, { host: 'host-a', manifest_server: 'primary' });
+  for (const id of 'ab') startWorker(id);
+  run('x');
+  startWorker('c');
+  stage.wait(2, 'web/b');
+  stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true });
+  stage.lapse('web/b');
+  expect(stage.verdict()).toMatchObject({ served_before: 3, vacancies: [{ fate: 'drained', count: 2 }] });
+});

@@ -1,0 +1,168 @@
+import { beforeEach, expect, test } from 'vitest';
+import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
+import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
+import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
+import { inOneGo } from '../../../../src/shared/base/slices.ts';
+import { verdictFor, verdictText } from '../../../../src/shared/model/verdict.ts';
+import { registration } from '../../../harness/machine-driver.ts';
+import { readsOf } from './reporters.ts';
+import { World } from './world.ts';
+
+const production = { environment: 'production' } as const;
+const db = { service: 'db', ...production } as const;
+const front = { service: 'front', ...production } as const;
+
+let world: World;
+beforeEach(() => {
+  world = new World();
+});
+
+const verdictOf = (service: string) => inOneGo(findingVerdict(world.records, service));
+const said = (service: string) => [verdictText(verdictOf(service)), verdictOf(service).needs_attention];
+
+test('reports a crash for an hour, or until another instance replaces the crashed one', () => {
+  for (const id of ['a', 'b']) world.start(`mail/${id}`);
+  world.wait(100);
+  world.crash('mail/a');
+  expect(said('mail')).toEqual(['partly down', true]);
+  expect(verdictOf('mail').failure).toEqual({ kind: 'crash', instance: 'a', reason: 'exit code 7' });
+  world.wait(1);
+  world.start('mail/c');
+  expect(said('mail')).toEqual(['up', false]);
+  world.wait(100);
+  for (const id of ['b', 'c']) world.crash(`mail/${id}`);
+  world.wait(3_599);
+  expect(said('mail')).toEqual(['down', true]);
+  world.wait(2);
+  expect(said('mail')).toEqual(['not running', false]);
+});
+
+test('reports a clean stop only if another service needs the stopped one', () => {
+  for (const service of ['mail', 'db']) {
+    world.start(service, production);
+    world.stop(service, 'exit code 0');
+  }
+  expect([said('mail'), said('db')]).toEqual([
+    ['not running', false],
+    ['missing', true],
+  ]);
+});
+
+test('names the environment that needs attention, and shows a dependent the verdict on its own environment', () => {
+  // An instance with a port lets the overview skip a service that has only one environment.
+  const withPort = { ...registration('db', 'a', production), interfaces: { REST: 'http://10.0.0.1:80' } };
+  world.apply({ type: 'register', registration: withPort, validateDependencies: false });
+  world.start('db/b', { environment: 'staging' });
+  world.drain('db/b');
+  expect(said('db')).toEqual(['draining in staging', true]);
+  expect(readsOf(world).overview.problems).toMatchObject([{ service: 'db', verdict: verdictOf('db') }]);
+  expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('up');
+  world.crash('db/a');
+  expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('down in production');
+});
+
+test('reports an environment that has only warnings, although all instances of its service are up', () => {
+  world.start('api/a', { ...production, host: 'h1', hasCheck: true });
+  world.start('api/b', { environment: 'staging', host: 'h2', hasCheck: true });
+  world.report('api/a', 'passing');
+  world.report('api/b', 'warning');
+  expect(said('api')).toEqual(['partly served in staging', true]);
+  expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('api');
+});
+
+test('does not let an instance without an environment stand in for those that name production', async () => {
+  const withPort = { ...registration('mail', 'a-old'), interfaces: { REST: 'http://10.0.0.1:80' } };
+  world.apply({ type: 'register', registration: withPort, validateDependencies: false });
+  world.start('mail/new', production);
+  expect(said('mail')).toEqual(['up', false]);
+  world.drain('mail/new');
+  expect(said('mail')).toEqual(['draining in production', true]);
+  expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('mail');
+  expect(drainWarningOf('mail', verdictOf('mail'))).toContain('clients that are set to production');
+  expect((await world.why('mail')).summary).toMatch(/^mail is draining in production.* was drained/);
+  world.drain('mail/new', false);
+  world.lapse('mail/new');
+  expect(said('mail')).toEqual(['down in production', true]);
+  world.stop('mail/new');
+  world.start('mail/starting', { ...production, version: '2.0.0', hasCheck: true });
+  expect(said('mail')).toEqual(['unknown in production', true]);
+});
+
+test('follows a dependency in a peer region', () => {
+  world.put('us', db, 'us-a', { status: 'up' });
+  expect(said('db')).toEqual(['up in the region us', false]);
+  world.put('us', db, 'us-a', { status: 'unhealthy' });
+  expect(said('db')).toEqual(['down in the region us', true]);
+  world.put('us', db, 'us-a', { status: 'up' });
+  world.silence('us');
+  expect(said('db')).toEqual(['unknown in the region us', true]);
+  world.put('us', db, 'us-a', { status: 'up' });
+  world.start('db', production);
+  world.crash('db');
+  expect(said('db')).toEqual(['failed over to the region us', true]);
+});
+
+test('does not let a peer region stand in for another environment', () => {
+  world.put('us', { ...db, environment: 'staging' }, 'us-a', { status: 'up' });
+  expect(said('db')).toEqual(['missing', true]);
+});
+
+test('excuses a pod that starts for ten minutes, and a pod that terminates', () => {
+  for (const id of ['k8s-a', 'k8s-b']) world.put('k8s', front, id, { status: 'up' });
+  world.put('k8s', front, 'k8s-b', { status: 'unhealthy', draining: true });
+  world.put('k8s', front, 'k8s-c', { status: 'unhealthy' });
+  expect(said('front')).toEqual(['up', false]);
+  world.change('k8s', { removals: [{ name: 'front', id: 'k8s-b' }] });
+  world.wait(599);
+  expect(said('front')).toEqual(['up', false]);
+  world.wait(2);
+  expect(verdictOf('front')).toMatchObject({ state: 'degraded', failed: 1, failure: { instance: 'k8s-c' } });
+});
+
+test('counts an instance that is presumed up after a restart as serving', () => {
+  world.start('db', production);
+  world.newTerm(true);
+  expect(world.state.catalog.find('db', 'a')?.status).toBe('unknown');
+  expect(verdictOf('db')).toMatchObject({ state: 'up', serving: 1 });
+});
+
+test('notices each change of a service whose counts it has cached', () => {
+  for (let id = 0; id < 10; id++) world.start(`mail/i${id}`);
+  const serving = [verdictOf('mail').serving];
+  for (const change of [
+    () => world.drain('mail/i0'),
+    () => world.stop('mail/i1'),
+    () => world.newTerm(true),
+    () => world.lapse('mail/i2'),
+  ]) {
+    change();
+    serving.push(verdictOf('mail').serving);
+  }
+  expect(serving).toEqual([10, 9, 8, 8, 7]);
+});
+
+test('needs attention below the greatest minimum of an environment, even if nothing has failed', () => {
+  const problems = () => readsOf(world).overview.problems.filter(({ service }) => service === 'mail');
+  world.start('mail/a', { ...production, min_up: 1 });
+  world.start('mail/b', { ...production, min_up: '2' });
+  expect(verdictOf('mail')).toMatchObject({ state: 'up', serving: 2, min_up: 2 });
+  world.newTerm(true);
+  expect(said('mail')).toEqual(['up', false]);
+  world.confirmPresumed();
+  world.stop('mail/a', 'exit code 0');
+  expect(said('mail')).toEqual(['below its minimum', true]);
+  expect(problems()).toMatchObject([{ kind: 'below_minimum', verdict: { serving: 1, min_up: 2 } }]);
+  world.start('mail/c', { environment: 'staging', min_up: 'many' });
+  expect(said('mail')).toEqual(['below its minimum in production', true]);
+  expect(verdictOf('mail').others).toEqual([expect.not.objectContaining({ min_up: expect.anything() })]);
+  world.start('mail/b', { ...production, version: '2.0.0' });
+  expect([said('mail'), problems()]).toEqual([['up', false], []]);
+});
+
+test('status does not attribute a problem to an environment if a member of 0.2.0 sends no verdict', () => {
+  world.start('mail/a', { environment: 'staging' });
+  world.lapse('mail/a');
+  const { overview } = readsOf(world);
+  const problems = overview.problems.map(({ verdict: _verdict, ...problem }) => problem);
+  expect(renderOverview({ ...overview, problems }, false, 'production')).toMatch(/ needs? attention\n/);
+});
