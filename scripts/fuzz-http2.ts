@@ -1,4 +1,4 @@
-import { fuzz } from '../test/http2/fuzz.ts';
+import { fuzz } from '../test/server/http2/fuzz.ts';
 
 /** Sends random frames to the HTTP/2 server: `node --import ./scripts/run-typescript.mjs scripts/fuzz-http2.ts MILLIONS [SEED]`. */
 const framesPerSeed = 100_000;

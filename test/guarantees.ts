@@ -8,7 +8,7 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   ],
   "DNS and xDS respond from the member's own state, even without a leader": [
     'test/process/dns-clients.gate.test.ts',
-    'test/api/xds/versions.gate.test.ts',
+    'test/server/api/xds/versions.gate.test.ts',
   ],
   'A host agent that gets no response from a member serves remembered answers': [
     'test/agent/memory/remembered-answers.gate.test.ts',
@@ -24,7 +24,7 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   ],
   'A running instance keeps its traffic through an outage of the registry, and through its end': [
     'test/state/registry/presumptions.test.ts',
-    'test/api/traffic.gate.test.ts',
+    'test/server/api/traffic.gate.test.ts',
     'test/simulation/simulation.gate.test.ts',
   ],
   'One member that cannot reach an instance does not make it unhealthy': ['test/simulation/simulation.gate.test.ts'],

@@ -11,7 +11,7 @@ const files = {
   ],
   // Most tests use staging as their second environment.
   staging: [
-    'test/api/selector/leader-of-production.gate.test.ts',
+    'test/server/api/selector/leader-of-production.gate.test.ts',
     'test/state/registry/locks/elections.test.ts',
     'test/shared/model/drains/guard.gate.test.ts',
     'test/state/registry/drains/instance-drains.gate.test.ts',

@@ -9,10 +9,10 @@
  * their modules, which halves the time.
  */
 export const isolated: readonly string[] = [
-  'test/api/accepted-requests.gate.test.ts',
-  'test/api/admission/stuck-clients.gate.test.ts',
+  'test/server/api/accepted-requests.gate.test.ts',
+  'test/server/api/admission/stuck-clients.gate.test.ts',
   'test/client/grpc/grpc-lookup.gate.test.ts',
-  'test/config/owner-races.gate.test.ts',
+  'test/server/config/owner-races.gate.test.ts',
   'test/projections/history/call-report-store.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
   'test/shared/probes/probe-process.gate.test.ts',
@@ -44,13 +44,13 @@ export const background: readonly string[] = [
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
 export const onEachNode: readonly string[] = [
   'test/shared/listeners/node-internals.gate.test.ts',
-  'test/api/admission/socket-turns.gate.test.ts',
-  'test/api/admission/stuck-clients.gate.test.ts',
-  'test/api/grpc/grpc-clients.gate.test.ts',
-  'test/api/grpc/protocol/client-connection.gate.test.ts',
-  'test/api/http/fast-path.gate.test.ts',
-  'test/api/http/rest-connections.gate.test.ts',
-  'test/api/rest/watch.gate.test.ts',
+  'test/server/api/admission/socket-turns.gate.test.ts',
+  'test/server/api/admission/stuck-clients.gate.test.ts',
+  'test/server/api/grpc/grpc-clients.gate.test.ts',
+  'test/server/api/grpc/protocol/client-connection.gate.test.ts',
+  'test/server/api/http/fast-path.gate.test.ts',
+  'test/server/api/http/rest-connections.gate.test.ts',
+  'test/server/api/rest/watch.gate.test.ts',
   'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
   'test/client/fake-timers.gate.test.ts',
@@ -67,8 +67,8 @@ export const onEachNode: readonly string[] = [
  * long checks on every version.
  */
 export const onOuterNodes: readonly string[] = [
-  'test/api/grpc/grpc-clients.gate.test.ts',
-  'test/api/http/fast-path.gate.test.ts',
+  'test/server/api/grpc/grpc-clients.gate.test.ts',
+  'test/server/api/http/fast-path.gate.test.ts',
   'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
   'test/consensus/transport/grpc/grpc-transport.gate.test.ts',

@@ -1,14 +1,14 @@
 /** This file generates the rules with which the Helm chart checks `members.env`, from the table of options. */
 import { fileURLToPath } from 'node:url';
-import { serviceLinkName } from '../../src/config/given-options.ts';
-import { optionalEnvironment } from '../../src/config/option-schemas.ts';
+import { serviceLinkName } from '../../src/server/config/given-options.ts';
+import { optionalEnvironment } from '../../src/server/config/option-schemas.ts';
 import {
   configVariable,
   type OptionSpec,
   optionTable,
   variableOf,
   variablesOfOthers,
-} from '../../src/config/option-table.ts';
+} from '../../src/server/config/option-table.ts';
 import { environmentProblem, furtherForms, spellings } from '../../src/shared/model/environment-names.ts';
 
 export const chartOptionsFile: string = fileURLToPath(

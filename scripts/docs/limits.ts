@@ -1,5 +1,5 @@
-import { completeLimits } from '../../src/api/api-options.ts';
-import { maxNames } from '../../src/api/xds/stream.ts';
+import { completeLimits } from '../../src/server/api/api-options.ts';
+import { maxNames } from '../../src/server/api/xds/stream.ts';
 import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
 import { maxMissing } from '../../src/shared/model/dependencies.ts';
 import { maxEnvironmentCharacters } from '../../src/shared/model/environment-names.ts';

@@ -1,9 +1,9 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { errorTable } from '../../src/api/error-table.ts';
-import { memberGauges } from '../../src/api/metrics/member-gauges.ts';
-import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
-import { serviceGauges } from '../../src/api/metrics/service-metrics.ts';
-import { type OptionSpec, optionTable, variableOf } from '../../src/config/option-table.ts';
+import { errorTable } from '../../src/server/api/error-table.ts';
+import { memberGauges } from '../../src/server/api/metrics/member-gauges.ts';
+import { PrometheusMetrics } from '../../src/server/api/metrics/metrics.ts';
+import { serviceGauges } from '../../src/server/api/metrics/service-metrics.ts';
+import { type OptionSpec, optionTable, variableOf } from '../../src/server/config/option-table.ts';
 import { RegistryError } from '../../src/shared/model/errors.ts';
 import { commandReference } from './commands.ts';
 import { limitsTable } from './limits.ts';

@@ -19,7 +19,7 @@
  */
 
 import { parseArgs } from 'node:util';
-import type { OpenApiDocument } from '../../src/api/rest/contract/openapi.ts';
+import type { OpenApiDocument } from '../../src/server/api/rest/contract/openapi.ts';
 import { call } from '../../test/harness/rest.ts';
 import { Attack, type Way, ways } from './attacks.ts';
 import { grpcRequests, type Prepared, type Request, restRequests, sessionRequests, shapes } from './requests.ts';

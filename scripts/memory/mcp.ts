@@ -1,5 +1,5 @@
 /** This file has the requests of agents: the messages of MCP, and the reads of the MCP registry. */
-import { tools } from '../../src/api/mcp/tools.ts';
+import { tools } from '../../src/server/api/mcp/tools.ts';
 import { jsonRequest, largeService, type Request, type Topic, times } from './requests.ts';
 
 const accept = 'application/json, text/event-stream';

@@ -1,8 +1,8 @@
 import protobuf from 'protobufjs';
-import { completeLimits } from '../../src/api/api-options.ts';
-import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
-import type { OpenApiDocument, OpenApiOperation } from '../../src/api/rest/contract/openapi.ts';
-import { exampleOf } from '../../src/api/rest/request-example.ts';
+import { completeLimits } from '../../src/server/api/api-options.ts';
+import { withPrefix } from '../../src/server/api/grpc/protocol/message-reader.ts';
+import type { OpenApiDocument, OpenApiOperation } from '../../src/server/api/rest/contract/openapi.ts';
+import { exampleOf } from '../../src/server/api/rest/request-example.ts';
 import { clusterServiceName, registryServiceName } from '../../src/shared/grpc-messages/protocol.ts';
 import { schema } from '../../src/shared/grpc-messages/schema.ts';
 

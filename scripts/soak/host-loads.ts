@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { setTimeout } from 'node:timers/promises';
-import { hashOf, newToken } from '../../src/api/access/secrets.ts';
+import { hashOf, newToken } from '../../src/server/api/access/secrets.ts';
 import { asAdmin, bearer, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
 
 /** A node can be removed when it has sent no heartbeat for this time. */

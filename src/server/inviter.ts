@@ -1,14 +1,6 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import type { Identity } from '../api/access/identity.ts';
-import type { Invitation, InvitationRequest } from '../api/api-options.ts';
-import { addressOf, isEveryInterface } from '../config/addresses.ts';
-import { inheritedOptionsOf, type NamedOptions } from '../config/inheritance.ts';
-import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
-import type { MemberOptions } from '../config/options.ts';
-import { secretFileIn } from '../config/secret-files.ts';
-import { newSecret, writeSecretFile } from '../config/secret-writing.ts';
 import { isMember, memberIds } from '../consensus/raft/membership.ts';
 import type { Membership } from '../consensus/raft/types.ts';
 import { parseAddress } from '../consensus/transport/address.ts';
@@ -20,6 +12,14 @@ import { isLoopback } from '../shared/base/loopback.ts';
 import { bestSource, interfaceAddresses } from '../shared/base/own-address.ts';
 import { removeCommand } from '../shared/model/advice/advice-text.ts';
 import { RegistryError } from '../shared/model/errors.ts';
+import type { Identity } from './api/access/identity.ts';
+import type { Invitation, InvitationRequest } from './api/api-options.ts';
+import { addressOf, isEveryInterface } from './config/addresses.ts';
+import { inheritedOptionsOf, type NamedOptions } from './config/inheritance.ts';
+import { isHostAndPort, nodeName } from './config/option-schemas.ts';
+import type { MemberOptions } from './config/options.ts';
+import { secretFileIn } from './config/secret-files.ts';
+import { newSecret, writeSecretFile } from './config/secret-writing.ts';
 import { IssuedInvitations } from './security/issued-invitations.ts';
 
 const joinRequest = z.object({

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { secretFileIn } from '../config/secret-files.ts';
-import { writeSecretFile } from '../config/secret-writing.ts';
 import { shellWord } from '../shared/base/text/shell-word.ts';
+import { secretFileIn } from './config/secret-files.ts';
+import { writeSecretFile } from './config/secret-writing.ts';
 
 /** Where `join`, `snapshot restore` and `recover` keep the options of a member. */
 export const optionsFileIn = (directory: string) => resolve(directory, 'options.json');

@@ -1,8 +1,8 @@
-import type { OperatorService } from '../api/api-options.ts';
-import { isEveryInterface } from '../config/addresses.ts';
-import type { MemberOptions } from '../config/options.ts';
 import type { Member } from '../member/member.ts';
 import { RegistryError } from '../shared/model/errors.ts';
+import type { OperatorService } from './api/api-options.ts';
+import { isEveryInterface } from './config/addresses.ts';
+import type { MemberOptions } from './config/options.ts';
 import type { Inviter } from './inviter.ts';
 import { explainNoMajority } from './no-majority.ts';
 

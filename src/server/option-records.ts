@@ -1,10 +1,10 @@
-import { inheritedOptionsOf } from '../config/inheritance.ts';
-import type { MemberOptions } from '../config/member-options.ts';
-import { networksIn } from '../config/option-schemas.ts';
-import { anonymousOf, tlsOf } from '../config/security.ts';
 import type { RecordedOptions } from '../member/backup/backup.ts';
 import { fingerprintsOf } from '../member/backup/fingerprints.ts';
 import { digestsOf } from '../member/context/shared-options.ts';
+import { inheritedOptionsOf } from './config/inheritance.ts';
+import type { MemberOptions } from './config/member-options.ts';
+import { networksIn } from './config/option-schemas.ts';
+import { anonymousOf, tlsOf } from './config/security.ts';
 
 /** What a member writes about its options into each backup, and into its data directory for `recover`. */
 export function recordedOptionsOf(options: MemberOptions): RecordedOptions {

@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
-import { connectionLimit } from '../api/admission/connection-limit.ts';
-import type { ApiOptions } from '../api/api-options.ts';
-import { oneAddressOf } from '../api/http/one-address.ts';
-import { PrometheusMetrics } from '../api/metrics/metrics.ts';
-import { createRestServer } from '../api/rest/server.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { limitYoungGeneration } from '../shared/base/runtime/process-heap.ts';
+import { connectionLimit } from './api/admission/connection-limit.ts';
+import type { ApiOptions } from './api/api-options.ts';
+import { oneAddressOf } from './api/http/one-address.ts';
+import { PrometheusMetrics } from './api/metrics/metrics.ts';
+import { createRestServer } from './api/rest/server.ts';
 import { GatewayCalls } from './gateway/gateway-calls.ts';
 import type { XdsPort } from './gateway/xds/xds-port.ts';
 import { certificateGauges } from './security/certificate-expiry.ts';

@@ -2,13 +2,13 @@
 
 import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
-import { createGrpcServer } from '../api/grpc/server.ts';
-import { PrometheusMetrics } from '../api/metrics/metrics.ts';
-import { createRestServer } from '../api/rest/server.ts';
-import { readOptions } from '../config/options.ts';
 import { memoryStorage } from '../consensus/storage/memory-files.ts';
 import { MemoryNetwork } from '../consensus/transport/memory-transport.ts';
 import { Member } from '../member/member.ts';
+import { createGrpcServer } from '../server/api/grpc/server.ts';
+import { PrometheusMetrics } from '../server/api/metrics/metrics.ts';
+import { createRestServer } from '../server/api/rest/server.ts';
+import { readOptions } from '../server/config/options.ts';
 import { compatOf, settingsOf } from '../server/serve-member.ts';
 import { systemRandom } from '../shared/base/runtime/system-facilities.ts';
 import { ProbeProcess } from '../shared/probes/probe-process.ts';

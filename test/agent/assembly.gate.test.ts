@@ -6,8 +6,8 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
-import { queryOf, startMember } from '../api/dns/dns-member.ts';
 import { freePorts } from '../harness/cluster.ts';
+import { queryOf, startMember } from '../server/api/dns/dns-member.ts';
 import { askDns, send, temporaryDirectory } from './forward/bench.ts';
 import { startAgent } from './whole-agent.ts';
 

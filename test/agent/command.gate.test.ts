@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { followTokenFile } from '../../src/agent/token-file.ts';
 import { remoteCallerMark } from '../../src/shared/listeners/agent-protocol.ts';
-import { startInside } from '../api/servers.ts';
 import { run } from '../cli/command-line.ts';
+import { startInside } from '../server/api/servers.ts';
 import { filesBelow, follow, read, typeScriptImports } from '../structure/imports.ts';
 import { SteppedTime, scriptedMember, send, temporaryDirectory } from './forward/bench.ts';
 
@@ -92,6 +92,7 @@ test('the agent loads no server, no storage and no other command', () => {
   const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
   const { loaded } = follow(['cli/commands/agent.ts'], imports);
   expect(loaded).toContain('agent/forward/forwarder.ts');
-  const heavy = /^(fastify|@grpc\/|protobufjs|level|undici|(member|server|consensus)\/|cli\/commands\/(?!agent))/;
+  const heavy =
+    /^(fastify|@grpc\/|protobufjs|level|undici|(member|consensus)\/|server\/(?!config\/)|cli\/commands\/(?!agent))/;
   expect(loaded.filter((name) => heavy.test(name))).toEqual([]);
 });

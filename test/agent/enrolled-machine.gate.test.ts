@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { EnrolledMachine } from '../../src/agent/enrolled-machine.ts';
-import { writeSecretFile } from '../../src/config/secret-writing.ts';
+import { writeSecretFile } from '../../src/server/config/secret-writing.ts';
 import { run } from '../cli/command-line.ts';
 import { temporaryDirectory } from '../server/security/secured.ts';
 

@@ -5,10 +5,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
 import { nodeCriticalSeconds } from '../../src/shared/model/nodes/node-times.ts';
-import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { patienceMs } from '../harness/wait-for.ts';
+import { startMember } from '../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../virtual-time.ts';
 import { scriptedMember, send, startForwarder, temporaryDirectory } from './forward/bench.ts';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { HostAgent } from '../../src/agent/host-agent.ts';
-import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
+import { startMember } from '../server/api/dns/dns-member.ts';
 import { configOf, directoryWith } from './config/directories.ts';
 import { send } from './forward/bench.ts';
 

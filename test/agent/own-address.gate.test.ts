@@ -7,7 +7,7 @@ import { readConfiguration } from '../../src/agent/config/read-configuration.ts'
 import { addressAtStart } from '../../src/agent/own-address.ts';
 import { Inventory } from '../../src/agent/services/inventory.ts';
 import { DiskStore } from '../../src/agent/services/store.ts';
-import { createLogger } from '../../src/config/logger.ts';
+import { createLogger } from '../../src/server/config/logger.ts';
 
 // The machine has two networks. The members are in the second one, and the name `gone` does not resolve.
 const system: System = {

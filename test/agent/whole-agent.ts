@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent, type HostAgentOptions } from '../../src/agent/host-agent.ts';
-import { startMember } from '../api/dns/dns-member.ts';
+import { startMember } from '../server/api/dns/dns-member.ts';
 import { directoryWith } from './config/directories.ts';
 
 export interface WholeAgent {

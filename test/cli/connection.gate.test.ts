@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { lastingClientFor } from '../../src/cli/options/connection-options.ts';
-import { startGrpc } from '../api/servers.ts';
 import { useIdleClock } from '../client/idle-clock.ts';
 import { freePorts } from '../harness/cluster.ts';
+import { startGrpc } from '../server/api/servers.ts';
 import { run } from './command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember } from './scripted-member.ts';
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { createProgram } from '../../src/cli/program.ts';
 import { exitCodes } from '../../src/cli/terminal/exit-codes.ts';
 import { connectionHeading, fitText } from '../../src/cli/terminal/help.ts';
-import { optionTable, variableOf } from '../../src/config/option-table.ts';
+import { optionTable, variableOf } from '../../src/server/config/option-table.ts';
 import { version } from '../../src/shared/base/runtime/version.ts';
 import { run } from './command-line.ts';
 

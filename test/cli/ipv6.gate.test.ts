@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { expect, test } from 'vitest';
-import { createLogger } from '../../src/config/logger.ts';
-import { readOptions } from '../../src/config/options.ts';
+import { createLogger } from '../../src/server/config/logger.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
 import { serveMember } from '../../src/server/serve-member.ts';
 import { freePorts } from '../harness/cluster.ts';

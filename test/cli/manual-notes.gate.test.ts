@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { withManualNotes } from '../../src/cli/terminal/manual-notes.ts';
-import { createLogger } from '../../src/config/logger.ts';
+import { createLogger } from '../../src/server/config/logger.ts';
 
 const message = 'see "Restore a backup" in docs/recovery.md\n';
 const file = fileURLToPath(new URL('../../docs/recovery.md', import.meta.url));

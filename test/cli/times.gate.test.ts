@@ -7,9 +7,9 @@ import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
 import { parseTimeMs } from '../../src/cli/options/points-in-time.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { localTime } from '../../src/cli/terminal/output.ts';
-import { durationSecondsOf } from '../../src/config/duration.ts';
-import { type OptionSpec, optionTable } from '../../src/config/option-table.ts';
-import { readOptions } from '../../src/config/options.ts';
+import { durationSecondsOf } from '../../src/server/config/duration.ts';
+import { type OptionSpec, optionTable } from '../../src/server/config/option-table.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 import { run } from './command-line.ts';
 import { ScriptedMember } from './scripted-member.ts';
 

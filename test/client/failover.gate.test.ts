@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { connectAgent } from '../api/mcp/agent.ts';
 import { run } from '../cli/command-line.ts';
+import { connectAgent } from '../server/api/mcp/agent.ts';
 
 const billing = (id: string) => ({ name: 'billing', id, version: '1.0.0', interfaces: { REST: `http://${id}` } });
 const nearest = { datacenter: 'nearest' };

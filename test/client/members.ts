@@ -5,9 +5,9 @@ import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import type { ManifestClient } from '../../src/client/manifest-client.ts';
 import type { CallOptions } from '../../src/shared/model/service.ts';
-import { FakeRegistry } from '../api/fake-registry.ts';
-import { startGrpc, startInside, type TestServerSettings } from '../api/servers.ts';
 import { PausableProxy } from '../consensus/transport/tcp.ts';
+import { FakeRegistry } from '../server/api/fake-registry.ts';
+import { startGrpc, startInside, type TestServerSettings } from '../server/api/servers.ts';
 
 export const noTime: CallOptions = { timeoutMs: 300 };
 

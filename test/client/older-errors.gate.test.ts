@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Access } from '../../src/api/access/access.ts';
 import { isExpiredToken } from '../../src/client/older-errors.ts';
+import { Access } from '../../src/server/api/access/access.ts';
 import { RegistryError } from '../../src/shared/model/errors.ts';
 
 test('an expired token is recognised by its problem, and by the message of an older release', () => {

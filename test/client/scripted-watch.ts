@@ -1,7 +1,7 @@
 import type { InstanceRecord, Status, WatchEvent } from '../../src/shared/model/records.ts';
 import type { WatchOptions, WatchQuery } from '../../src/shared/model/service.ts';
-import { FakeRegistry } from '../api/fake-registry.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { FakeRegistry } from '../server/api/fake-registry.ts';
 
 /** A registry whose watches say what the test says, to all that are open. */
 export class ScriptedWatch extends FakeRegistry {

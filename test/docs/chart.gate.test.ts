@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { chartOptions, chartOptionsFile } from '../../scripts/docs/chart-options.ts';
-import { hostNamesOf } from '../../src/config/addresses.ts';
-import { optionTable, variableOf } from '../../src/config/option-table.ts';
-import { readOptions } from '../../src/config/options.ts';
+import { hostNamesOf } from '../../src/server/config/addresses.ts';
+import { optionTable, variableOf } from '../../src/server/config/option-table.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 import { chartDirectory, helm, helmPath, plainManifests, plainManifestsFile, renderChart } from '../harness/helm.ts';
 import { belowRoot, commandsUnder, objectsIn, valueSets, yamlUnder } from './chart-examples.ts';
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { hostNamesOf } from '../../src/config/addresses.ts';
-import { readOptions } from '../../src/config/options.ts';
+import { hostNamesOf } from '../../src/server/config/addresses.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 
 /** What can be checked without a Docker Engine. `process/docker` runs the containers. */
 

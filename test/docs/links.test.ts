@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildManual } from '../../scripts/manual/site.ts';
-import { serveManual } from '../../src/api/rest/web-ui.ts';
+import { serveManual } from '../../src/server/api/rest/web-ui.ts';
 import { anchorOf, manualReferences } from '../../src/shared/base/text/manual-pages.ts';
 
 const project = fileURLToPath(new URL('../..', import.meta.url));

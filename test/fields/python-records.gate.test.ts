@@ -4,7 +4,7 @@
  */
 
 import { beforeAll, expect, test } from 'vitest';
-import { type JsonSchema, jsonSchemas } from '../../src/api/rest/contract/schemas.ts';
+import { type JsonSchema, jsonSchemas } from '../../src/server/api/rest/contract/schemas.ts';
 import { projectDirectory, runPython } from '../harness/python.ts';
 import { compareWithApi } from './schema-differences.ts';
 

@@ -3,13 +3,13 @@
 import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { createGrpcServer } from '../../src/api/grpc/server.ts';
-import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
-import { createRestServer } from '../../src/api/rest/server.ts';
 import { RegistryCalls } from '../../src/client/calls/registry-calls.ts';
 import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
 import { restTransport } from '../../src/client/rest/rest-member.ts';
 import type { Member } from '../../src/member/member.ts';
+import { createGrpcServer } from '../../src/server/api/grpc/server.ts';
+import { PrometheusMetrics } from '../../src/server/api/metrics/metrics.ts';
+import { createRestServer } from '../../src/server/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import type { AnyWatchEvent } from '../../src/shared/model/records.ts';
 import type { InstanceKey, ListQuery, WatchQuery } from '../../src/shared/model/service.ts';

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { createGrpcServer } from '../../src/api/grpc/server.ts';
-import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
-import { createRestServer } from '../../src/api/rest/server.ts';
 import { changedFields } from '../../src/cli/apply/changed-fields.ts';
 import { validRegistration } from '../../src/cli/options/valid-registration.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import { restoreBackup, saveBackup } from '../../src/member/backup/backup-files.ts';
+import { createGrpcServer } from '../../src/server/api/grpc/server.ts';
+import { PrometheusMetrics } from '../../src/server/api/metrics/metrics.ts';
+import { createRestServer } from '../../src/server/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
@@ -21,10 +21,10 @@ import type { InstanceRecord, RegistrationBody } from '../../src/shared/model/re
 import { written } from '../../src/shared/model/stored/logged-registration.ts';
 import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
 import { toRecord } from '../../src/state/registry/catalog/views.ts';
-import { send } from '../api/http.ts';
 import { run } from '../cli/command-line.ts';
 import { MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
 import { MemoryCluster } from '../member/memory-cluster.ts';
+import { send } from '../server/api/http.ts';
 import { optionalSamples, plainSample, sample, samples, sentPartOf, shownOf, updateSample } from './samples.ts';
 
 const parsed = (body: RegistrationBody) => parseRegistration(body, defaultTtlPolicy, () => 'unused');
@@ -139,8 +139,8 @@ describe('in a cluster', () => {
   const renamed = (body: RegistrationBody) => ({ ...body, name: `service-${++registrations}`, id: sample.id });
 
   describe.each([
-    ['REST', 'src/api/record-json.ts'],
-    ['gRPC', 'src/api/grpc/record-bytes.ts'],
+    ['REST', 'src/server/api/record-json.ts'],
+    ['gRPC', 'src/server/api/grpc/record-bytes.ts'],
     ['the gateway', 'the files of REST and gRPC'],
   ])('over %s (%s)', (api) => {
     const client = () => clients.get(api) as RestClient;

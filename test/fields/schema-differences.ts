@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import type { JsonSchema } from '../../src/api/rest/contract/schemas.ts';
+import type { JsonSchema } from '../../src/server/api/rest/contract/schemas.ts';
 
 interface Comparison {
   /** The names of the Python records that were compared. */

@@ -1,5 +1,5 @@
 /** What feature level 9 adds to the stored data. The archives have it in `level-9.json`. */
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { clusterSecret } from './cluster.ts';
 import { call, type RestAnswer } from './rest.ts';
 

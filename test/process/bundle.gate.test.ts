@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'vite';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startGrpc } from '../api/servers.ts';
 import { projectDirectory } from '../harness/python.ts';
+import { startGrpc } from '../server/api/servers.ts';
 import { linkPackages } from './linked-packages.ts';
 
 // Below the project, so that the program finds the installed packages when it is built.

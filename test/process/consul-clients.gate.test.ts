@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { toolPath } from '../harness/tools.ts';

@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { sendRaw, transactionOf } from '../api/consul/key-requests.ts';
 import { Cluster, patientRequests } from '../harness/cluster.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { isLongRun } from '../long-run.ts';
+import { sendRaw, transactionOf } from '../server/api/consul/key-requests.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { validRegistration } from '../api/bad-input-cases.ts';
-import { RawClient } from '../api/grpc/grpc-calls.ts';
-import { attack, attacks } from '../api/grpc/protocol/known-attacks.ts';
 import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { validRegistration } from '../server/api/bad-input-cases.ts';
+import { RawClient } from '../server/api/grpc/grpc-calls.ts';
+import { attack, attacks } from '../server/api/grpc/protocol/known-attacks.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { newToken } from '../../src/api/access/secrets.ts';
+import { newToken } from '../../src/server/api/access/secrets.ts';
 import { fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { temporaryDirectory } from '../server/security/secured.ts';

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts } from '../harness/cluster.ts';
 import { callAsAdmin } from '../harness/released-level-9.ts';
 import { call, registration } from '../harness/rest.ts';

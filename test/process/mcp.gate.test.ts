@@ -5,9 +5,9 @@ import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { connectAgent } from '../api/mcp/agent.ts';
 import { Cluster, fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
+import { connectAgent } from '../server/api/mcp/agent.ts';
 
 const authToken = 'a-token-of-agents-in-tests';
 const headers = { authorization: `Bearer ${authToken}` };

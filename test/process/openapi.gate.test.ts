@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { hostedPath } from '../../src/shared/model/nodes/hosted.ts';
-import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
-import { Documented } from '../api/rest/documented.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
 import { openEvents } from '../harness/event-source.ts';
 import { registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { type HttpAnswer, type HttpRequest, send } from '../server/api/http.ts';
+import { Documented } from '../server/api/rest/documented.ts';
 
 let cluster: Cluster | undefined;
 const end = new AbortController();

@@ -86,7 +86,7 @@ test('chora-manifest lists all that it bundles, in the same file as another buil
 
 test('chora-manifest-client has the client without the server', () => {
   const files = filesBelow(installed('chora-manifest-client'));
-  const server = /^dist\/(api\/(grpc|rest)|cli|config|consensus|member|testing)\//;
+  const server = /^dist\/(cli|consensus|member|server|testing)\//;
   expect(files.filter((path) => server.test(path))).toEqual([]);
   expect(files).toContain('LICENSE');
   const text = readFileSync(join(installed('chora-manifest-client'), 'package.json'), 'utf8');

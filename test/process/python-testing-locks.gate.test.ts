@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
-import { send } from '../api/http.ts';
 import { projectDirectory, startPython } from '../harness/python.ts';
+import { send } from '../server/api/http.ts';
 
 const program = `
 import sys

@@ -3,11 +3,11 @@ import { request as httpRequest } from 'node:http';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
-import { mistakenAddresses, usableAddresses } from '../api/address-cases.ts';
-import { validRegistration } from '../api/bad-input-cases.ts';
-import { send } from '../api/http.ts';
-import { type RestApi, restConformance } from '../api/rest/rest-conformance.ts';
 import { projectDirectory, startPython } from '../harness/python.ts';
+import { mistakenAddresses, usableAddresses } from '../server/api/address-cases.ts';
+import { validRegistration } from '../server/api/bad-input-cases.ts';
+import { send } from '../server/api/http.ts';
+import { type RestApi, restConformance } from '../server/api/rest/rest-conformance.ts';
 
 /**
  * Replaces the registry by a new one for each line, which is its token or empty, and prints the URL. A process for each

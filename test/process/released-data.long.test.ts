@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/index.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
 import { contentOf } from '../harness/released-data.ts';
 import { call, registration } from '../harness/rest.ts';

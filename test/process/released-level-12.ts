@@ -3,9 +3,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { hashOf } from '../../src/api/access/secrets.ts';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../src/member/backup/backup-files.ts';
 import { type ProjectedState, restoringState } from '../../src/projections/roster/projected-state.ts';
+import { hashOf } from '../../src/server/api/access/secrets.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { instanceOf, pack } from '../../src/state/registry/catalog/packed-registration.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/state/registry/snapshot.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import type { Cause, Explanation } from '../../src/shared/model/causes/explanation.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';

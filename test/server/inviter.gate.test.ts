@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { readOptions } from '../../src/config/options.ts';
 import { initialMembership, isMember } from '../../src/consensus/raft/membership.ts';
 import type { Membership } from '../../src/consensus/raft/types.ts';
 import type { GrpcTransport } from '../../src/consensus/transport/grpc/grpc-transport.ts';
 import type { Member } from '../../src/member/member.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 import { type Admission, Inviter } from '../../src/server/inviter.ts';
 
 const admin = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null } as const;

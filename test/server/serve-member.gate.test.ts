@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { readOptions } from '../../src/config/options.ts';
 import { differingOptions } from '../../src/member/context/shared-options.ts';
+import { readOptions } from '../../src/server/config/options.ts';
 import { settingsOf } from '../../src/server/serve-member.ts';
 
 test('a new member waits for others that know it, but not on loopback or without a cluster secret', () => {

@@ -1,4 +1,4 @@
-import { hashOf } from '../../src/api/access/secrets.ts';
+import { hashOf } from '../../src/server/api/access/secrets.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';

@@ -15,7 +15,7 @@ test('a script imports from test/ only the harness, or the suite that it runs', 
   expect(importsOf('scripts', /^test\/(?!harness\/)/)).toEqual([
     'scripts/check-history.ts → test/linearizability/command.ts',
     'scripts/client-hours.ts → test/simulation/client-hours.ts',
-    'scripts/fuzz-http2.ts → test/http2/fuzz.ts',
+    'scripts/fuzz-http2.ts → test/server/http2/fuzz.ts',
     'scripts/mutations.ts → test/mutations/command.ts',
     'scripts/simulate.ts → test/simulation/command.ts',
   ]);

@@ -23,7 +23,7 @@ function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
 }
 
 test('no report decides from the status of an instance whether it is up', () => {
-  const reports = modules.filter((file) => /^(projections\/views|api\/mcp)\//.test(file));
+  const reports = modules.filter((file) => /^(projections\/views|server\/api\/mcp)\//.test(file));
   expect(reports.filter((file) => /\.status [!=]== 'up'|=> status [!=]== 'up'/.test(read(`src/${file}`)))).toEqual([]);
 });
 
@@ -40,7 +40,7 @@ describe('the folders of src', () => {
 
   test('raft and http2 import no package', () => {
     expect(
-      imports.filter(({ from, isPackage }) => isPackage && /^(consensus\/raft|http2)\//.test(from)).map(shown),
+      imports.filter(({ from, isPackage }) => isPackage && /^(consensus\/raft|server\/http2)\//.test(from)).map(shown),
     ).toEqual([]);
   });
 
@@ -81,7 +81,7 @@ describe('no files import each other in a circle', () => {
 test('tests destroy a session of node:http2 only with destroySession, which avoids a crash of Node.js', () => {
   const sources = filesBelow('test').filter((file) => file.endsWith('.ts'));
   const destroysDirectly = (file: string) => /\bsession\??\.destroy\(\)/.test(read(`test/${file}`));
-  expect(sources.filter(destroysDirectly)).toEqual(['http2/destroy-session.ts']);
+  expect(sources.filter(destroysDirectly)).toEqual(['server/http2/destroy-session.ts']);
 });
 
 describe('the check itself', () => {

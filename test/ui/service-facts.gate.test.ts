@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { expect, it, onTestFinished } from 'vitest';
-import { RawXdsStream } from '../api/xds/xds-client.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
-import { destroySession } from '../http2/destroy-session.ts';
+import { RawXdsStream } from '../server/api/xds/xds-client.ts';
+import { destroySession } from '../server/http2/destroy-session.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 

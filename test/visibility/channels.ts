@@ -4,10 +4,10 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { ClientHttp2Session } from 'node:http2';
 import { type Dispatcher, request } from 'undici';
-import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
-import type { methods } from '../api/all-operations.ts';
-import { decode } from '../api/dns/dns-member.ts';
-import { requestBeside } from '../api/grpc/grpc-calls.ts';
+import { withPrefix } from '../../src/server/api/grpc/protocol/message-reader.ts';
+import type { methods } from '../server/api/all-operations.ts';
+import { decode } from '../server/api/dns/dns-member.ts';
+import { requestBeside } from '../server/api/grpc/grpc-calls.ts';
 
 export interface HttpRequest {
   readonly method: string;

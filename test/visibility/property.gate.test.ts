@@ -6,7 +6,7 @@
  */
 
 import { expect, test } from 'vitest';
-import { operations } from '../../src/api/operations.ts';
+import { operations } from '../../src/server/api/operations.ts';
 import { isLongRun } from '../long-run.ts';
 import { useVirtualTime } from '../virtual-time.ts';
 import { type Route, routes } from './routes.ts';

@@ -1,13 +1,13 @@
 /** Makes a request for each entry in the tables of REST, Consul's API, gRPC and MCP, and for DNS and xDS. */
 
-import { consulRoutes } from '../../src/api/consul/routes.ts';
-import { tools } from '../../src/api/mcp/tools.ts';
-import { mcpRegistryRoutes } from '../../src/api/mcp-registry/routes.ts';
-import { type Operation, operations } from '../../src/api/operations.ts';
-import type { ApiEndpoint } from '../../src/api/rest/contract/endpoint.ts';
-import { claimId, endpoints, messageFor, methods } from '../api/all-operations.ts';
-import { edns, queryOf } from '../api/dns/dns-member.ts';
-import { RawXdsStream } from '../api/xds/xds-client.ts';
+import { consulRoutes } from '../../src/server/api/consul/routes.ts';
+import { tools } from '../../src/server/api/mcp/tools.ts';
+import { mcpRegistryRoutes } from '../../src/server/api/mcp-registry/routes.ts';
+import { type Operation, operations } from '../../src/server/api/operations.ts';
+import type { ApiEndpoint } from '../../src/server/api/rest/contract/endpoint.ts';
+import { claimId, endpoints, messageFor, methods } from '../server/api/all-operations.ts';
+import { edns, queryOf } from '../server/api/dns/dns-member.ts';
+import { RawXdsStream } from '../server/api/xds/xds-client.ts';
 import {
   type Answer,
   bearer,

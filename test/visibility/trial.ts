@@ -1,4 +1,4 @@
-import { operations } from '../../src/api/operations.ts';
+import { operations } from '../../src/server/api/operations.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { type Answer, sendHttp } from './channels.ts';
 import { changesIn, comparable, differenceOf, unordered } from './comparable.ts';

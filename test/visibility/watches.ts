@@ -1,7 +1,7 @@
 /** Opens the watches of REST and gRPC, and builds the state that a client would build from their events. */
 
 import { createInterface } from 'node:readline';
-import { methods } from '../api/all-operations.ts';
+import { methods } from '../server/api/all-operations.ts';
 import { type Answer, type Entrance, type GrpcMethod, openGrpc, openHttp } from './channels.ts';
 import { grpcFilterOf } from './routes.ts';
 import type { Topic } from './topics.ts';

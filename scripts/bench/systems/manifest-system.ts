@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { resolve } from 'node:path';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { clientAuthorities } from '../../../src/consensus/transport/tls/client-certificates.ts';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, fastProgram, freePorts } from '../../../test/harness/cluster.ts';
 import { InvitedMember } from '../../../test/harness/invited-member.ts';
 import { call } from '../../../test/harness/rest.ts';

@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import protobuf from 'protobufjs';
-import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 
 export const xdsPath = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
 

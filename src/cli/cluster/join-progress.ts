@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestinationStream } from 'pino';
-import { standardLog } from '../../config/logger.ts';
-import type { MemberOptions } from '../../config/options.ts';
 import { isJoint, isMember } from '../../consensus/raft/membership.ts';
 import { memberInstance } from '../../member/context/members-service.ts';
 import type { Member } from '../../member/member.ts';
 import { memberRoleOf } from '../../member/membership/membership-keeper.ts';
+import { standardLog } from '../../server/config/logger.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
 import { removeCommand } from '../../shared/model/advice/advice-text.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { printable } from '../terminal/output.ts';

@@ -1,6 +1,5 @@
 import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { adminTokenOf, tokenPrefix } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import {
@@ -11,6 +10,7 @@ import {
   readText,
   send,
 } from '../../client/rest/requests.ts';
+import { adminTokenOf, tokenPrefix } from '../../server/api/access/secrets.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { MemberFlags } from '../options/config-option.ts';
 import {

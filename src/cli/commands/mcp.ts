@@ -17,7 +17,7 @@ In the configuration of an agent:
 `)
     .action(async (flags: AddressFlags) => {
       const client = await lastingClientFor(flags);
-      const { serveAgent } = await import('../../api/mcp/stdio.ts');
+      const { serveAgent } = await import('../../server/api/mcp/stdio.ts');
       hint(io, 'An agent starts this command: see --help. Press Ctrl+D to end it.\n');
       await serveAgent(client.calls, ({ message }) => io.writeError(`warning: ${message}\n`));
       client.calls.close();

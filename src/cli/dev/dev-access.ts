@@ -1,7 +1,7 @@
-import { adminTokenOf } from '../../api/access/secrets.ts';
-import type { MemberOptions } from '../../config/options.ts';
-import { readClusterSecretFile, secretFileIn } from '../../config/secret-files.ts';
-import { anonymousOf, schemeOf } from '../../config/security.ts';
+import { adminTokenOf } from '../../server/api/access/secrets.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
+import { readClusterSecretFile, secretFileIn } from '../../server/config/secret-files.ts';
+import { anonymousOf, schemeOf } from '../../server/config/security.ts';
 import { authoritiesWith } from '../options/authorities.ts';
 import type { PlannedMember } from './dev-plan.ts';
 

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { secretFileIn } from '../../config/secret-files.ts';
-import { createSecretFile } from '../../config/secret-writing.ts';
 import { refuseIfLocked } from '../../consensus/storage/files.ts';
 import { DirectoryError, makeDirectory } from '../../consensus/storage/make-directory.ts';
 import { format } from '../../consensus/storage/member-file.ts';
 import { StorageLockedError } from '../../consensus/storage/storage.ts';
+import { secretFileIn } from '../../server/config/secret-files.ts';
+import { createSecretFile } from '../../server/config/secret-writing.ts';
 import { directoryHint } from '../serve/start-failure.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { maxMembers, type PlannedMember, planCluster } from './dev-plan.ts';

@@ -1,5 +1,5 @@
-import type { MemberOptions } from '../../config/options.ts';
-import { anonymousOf } from '../../config/security.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
+import { anonymousOf } from '../../server/config/security.ts';
 import { tryToListen } from '../serve/ports.ts';
 import { highestPort, type PlannedMember } from './dev-plan.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { secretFileIn } from '../../config/secret-files.ts';
+import { secretFileIn } from '../../server/config/secret-files.ts';
 import { backoffMs } from '../../shared/base/backoff.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 

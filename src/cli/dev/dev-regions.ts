@@ -1,8 +1,8 @@
 /** Plans `dev --regions N`: one cluster for each region, and in each region a sync for every other region. */
 
 import { join } from 'node:path';
-import type { MemberOptions } from '../../config/options.ts';
-import { anonymousOf, schemeOf } from '../../config/security.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
+import { anonymousOf, schemeOf } from '../../server/config/security.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { type PlannedMember, type PlannedProcess, planCluster, restUrlOf } from './dev-plan.ts';
 

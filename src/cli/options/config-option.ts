@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
-import type { MemberOptions } from '../../config/member-options.ts';
-import { ownUrlOf } from '../../config/security.ts';
+import type { MemberOptions } from '../../server/config/member-options.ts';
+import { ownUrlOf } from '../../server/config/security.ts';
 import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
 import { installedFiles } from './installed-files.ts';
 import type { CommandPurpose } from './local-registry.ts';
@@ -123,7 +123,8 @@ export async function useMemberOptions(command: Command, givenCa: () => CaSource
   const credentials: MemberCredentials = {
     ca: secrets.length > 0 ? (await import('./authorities.ts')).authoritiesWith(secrets) : undefined,
     token:
-      own?.authTokens?.[0] ?? (secrets[0] && (await import('../../api/access/secrets.ts')).adminTokenOf(secrets[0])),
+      own?.authTokens?.[0] ??
+      (secrets[0] && (await import('../../server/api/access/secrets.ts')).adminTokenOf(secrets[0])),
     isForWrites: isForWrites(command),
   };
   command.setOptionValue('ofMember', credentials);

@@ -172,7 +172,7 @@ async function connect(
 
 /** @throws CommandError that names `option`, if the file cannot be used */
 export async function loadToken(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
-  const { looksLikeSecret, readTokenFile } = await import('../../config/secret-files.ts');
+  const { looksLikeSecret, readTokenFile } = await import('../../server/config/secret-files.ts');
   const name = `${option} ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
   const warn = (problem: string) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning');
   // During a rotation, a member's token file holds two tokens. Both are valid, so the first token is used.

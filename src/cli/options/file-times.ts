@@ -1,4 +1,4 @@
-import { durationSecondsOf } from '../../config/duration.ts';
+import { durationSecondsOf } from '../../server/config/duration.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { durationSecondsOf } from '../../config/duration.ts';
+import { durationSecondsOf } from '../../server/config/duration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
 /** Collects the values of an option that can be repeated. */

@@ -4,7 +4,7 @@ import { introductionOf } from '../../client/calls/introduction.ts';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { needsClusterSecret, ownUrlOf } from '../../config/security.ts';
+import { needsClusterSecret, ownUrlOf } from '../../server/config/security.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { RegistryError } from '../../shared/model/errors.ts';
 import type { InstalledFiles } from './installed-files.ts';

@@ -2,10 +2,10 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Option } from 'commander';
 import { warnFirst } from '../../client/calls/warnings.ts';
-import type { OptionSources } from '../../config/given-options.ts';
-import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
-import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../config/options.ts';
-import { devDirectory, secretFileIn } from '../../config/secret-files.ts';
+import type { OptionSources } from '../../server/config/given-options.ts';
+import { configVariable, type OptionSpec, optionTable, variableOf } from '../../server/config/option-table.ts';
+import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../server/config/options.ts';
+import { devDirectory, secretFileIn } from '../../server/config/secret-files.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import type { MemberFlags } from './config-option.ts';
 

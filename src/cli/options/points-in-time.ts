@@ -1,4 +1,4 @@
-import { durationSecondsOf } from '../../config/duration.ts';
+import { durationSecondsOf } from '../../server/config/duration.ts';
 import { isTime } from '../../shared/model/queries/query-parameters.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { localTime } from '../terminal/output.ts';

@@ -1,6 +1,6 @@
 import { warnFirst } from '../../client/calls/warnings.ts';
-import { durationSecondsOf } from '../../config/duration.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
+import { durationSecondsOf } from '../../server/config/duration.ts';
+import { readSavedFile } from '../../server/config/saved-file.ts';
 import { mergePatch } from '../../shared/base/merge-patch.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { parseJsonText } from '../../shared/base/text/json-text.ts';

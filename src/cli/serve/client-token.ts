@@ -3,12 +3,12 @@
  * take that client's token as the shared `auth-token`, which may change every service and cannot be deleted.
  */
 
-import { parseClaimedIssuer } from '../../api/access/claimed-issuer.ts';
-import { hasChecksum, tokenPrefix } from '../../api/access/secrets.ts';
-import { variableOf } from '../../config/option-table.ts';
-import type { MemberOptions, OptionSources } from '../../config/options.ts';
-import { readTokenFile } from '../../config/secret-files.ts';
-import { anonymousOf } from '../../config/security.ts';
+import { parseClaimedIssuer } from '../../server/api/access/claimed-issuer.ts';
+import { hasChecksum, tokenPrefix } from '../../server/api/access/secrets.ts';
+import { variableOf } from '../../server/config/option-table.ts';
+import type { MemberOptions, OptionSources } from '../../server/config/options.ts';
+import { readTokenFile } from '../../server/config/secret-files.ts';
+import { anonymousOf } from '../../server/config/security.ts';
 import { ownOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 
 type Variables = OptionSources['environment'];

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { MemberOptions } from '../../config/options.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
 import { optionsFileIn } from '../../server/member-files.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 

@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { type AddressInfo, createServer, isIPv6 } from 'node:net';
-import type { MemberOptions } from '../../config/options.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 /** A port to listen on, with the option that sets it. */

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { earlierReleaseNote, isInherited, type NamedOptions } from '../../config/inheritance.ts';
 import type { BackupOrigin } from '../../member/backup/backup.ts';
 import { areDifferent, type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
+import { earlierReleaseNote, isInherited, type NamedOptions } from '../../server/config/inheritance.ts';
 import { certificateNote } from './invited-member.ts';
 
 /** What a restore has stored for the member, and what is known about the old cluster. */

@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { Readable } from 'node:stream';
-import { hashOf, pinOf } from '../../api/access/secrets.ts';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
+import { hashOf, pinOf } from '../../server/api/access/secrets.ts';
 import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitations.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 
-export { newToken as newHostToken } from '../../api/access/secrets.ts';
+export { newToken as newHostToken } from '../../server/api/access/secrets.ts';
 
 const timeoutMs = 30_000;
 

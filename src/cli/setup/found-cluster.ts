@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Invitation } from '../../api/api-options.ts';
-import { secretFileIn } from '../../config/secret-files.ts';
-import { createSecretFile, writeSecretFile } from '../../config/secret-writing.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
+import type { Invitation } from '../../server/api/api-options.ts';
+import { secretFileIn } from '../../server/config/secret-files.ts';
+import { createSecretFile, writeSecretFile } from '../../server/config/secret-writing.ts';
 import type { InvitationList } from '../../shared/model/access/invitations.ts';
 import { memberOptionsFrom } from '../options/member-flags.ts';
 import type { JoinFlags } from '../serve/invited-member.ts';

@@ -1,6 +1,6 @@
-import { isHostAndPort } from '../../config/option-schemas.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
 import { isInvitation } from '../../consensus/transport/tls/invitations.ts';
+import { isHostAndPort } from '../../server/config/option-schemas.ts';
+import { readSavedFile } from '../../server/config/saved-file.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { isHostInvitation } from './enrolment.ts';
 

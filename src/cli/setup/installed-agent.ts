@@ -4,7 +4,7 @@ import { parseEnv } from 'node:util';
 import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
-import { writeSecretFile } from '../../config/secret-writing.ts';
+import { writeSecretFile } from '../../server/config/secret-writing.ts';
 import type { IdentityRecord } from '../../shared/model/tokens.ts';
 import { askAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import { addressOf, isEveryInterface } from '../../config/addresses.ts';
-import type { MemberOptions } from '../../config/options.ts';
-import { renderPeers } from '../../config/peers.ts';
 import { parseAddress } from '../../consensus/transport/address.ts';
+import { addressOf, isEveryInterface } from '../../server/config/addresses.ts';
+import type { MemberOptions } from '../../server/config/options.ts';
+import { renderPeers } from '../../server/config/peers.ts';
 import { addressesOf } from '../../shared/base/own-address.ts';
 import { givenFlags, memberOptionsFrom } from '../options/member-flags.ts';
 import type { JoinFlags } from '../serve/invited-member.ts';

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { Option } from 'commander';
 import type { Logger } from 'pino';
 import type { ManifestClient } from '../../client/index.ts';
-import { createLogger, readableLine } from '../../config/logger.ts';
+import { createLogger, readableLine } from '../../server/config/logger.ts';
 import { version } from '../../shared/base/runtime/version.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';

@@ -19,7 +19,7 @@ export interface RestoreOptions {
   readonly hasToken?: boolean | undefined;
 }
 
-/** The settings of one member. `src/config/` validates them. */
+/** The settings of one member. `src/server/config/` validates them. */
 export interface MemberSettings {
   readonly nodeId: NodeId;
   readonly clusterId: string;

@@ -1,4 +1,3 @@
-import { throwIfDenied } from '../../api/operations.ts';
 import type { CallSettings } from '../../client/calls/attempts.ts';
 import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
@@ -43,6 +42,7 @@ import {
   parseResignation,
   parseUpdate,
 } from '../../shared/model/validation/validation.ts';
+import { throwIfDenied } from '../api/operations.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
 import { gatewayLocks } from './gateway-locks.ts';
 import { gatewaySources } from './gateway-sources.ts';

@@ -1,16 +1,16 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Logger } from 'pino';
-import type { ClientTls } from '../../api/admission/tls-entrance.ts';
 import { validitiesIn } from '../../client/calls/expiry-warnings.ts';
-import { hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
-import type { MemberOptions } from '../../config/member-options.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
-import { tlsOf } from '../../config/security.ts';
 import { parseAddress } from '../../consensus/transport/address.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../consensus/transport/tls/client-certificates.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { Validity } from '../../shared/model/advice/expiry.ts';
+import type { ClientTls } from '../api/admission/tls-entrance.ts';
+import { hostNamesOf, isEveryInterface } from '../config/addresses.ts';
+import type { MemberOptions } from '../config/member-options.ts';
+import { readSavedFile } from '../config/saved-file.ts';
+import { tlsOf } from '../config/security.ts';
 import { expiryLog } from './certificate-expiry.ts';
 
 /** A new connection causes the certificate files to be read again, at most this often. */

@@ -3,14 +3,14 @@ import { createLocalJWKSet, type JWK, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { readText } from '../../client/rest/requests.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
-import { writeSecretFile } from '../../config/secret-writing.ts';
-import { isSafeUrl, isUrl } from '../../config/security/jwt-issuers.ts';
-import type { KeySource } from '../../config/security/key-sources.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import { datesAdvice } from '../../shared/base/trust.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
+import { readSavedFile } from '../config/saved-file.ts';
+import { writeSecretFile } from '../config/secret-writing.ts';
+import { isSafeUrl, isUrl } from '../config/security/jwt-issuers.ts';
+import type { KeySource } from '../config/security/key-sources.ts';
 import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
 import { parseJsonMap, parseSigningKeys } from './key-set.ts';
 

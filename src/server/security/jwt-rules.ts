@@ -1,7 +1,11 @@
 /** This file decides which rights and which name the verified claims of a JWT get (docs/workloads.md). */
 import type { JWTPayload } from 'jose';
-import type { Identity } from '../../api/access/identity.ts';
-import { readLimitOf } from '../../api/access/limited-readers.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { isEnvironmentPattern, isPreview } from '../../shared/model/environment-names.ts';
+import { nodeNames } from '../../shared/model/nodes/nodes.ts';
+import { identityKinds, type Rights } from '../../shared/model/tokens.ts';
+import type { Identity } from '../api/access/identity.ts';
+import { readLimitOf } from '../api/access/limited-readers.ts';
 import {
   type ClaimPattern,
   type ClaimPatterns,
@@ -11,12 +15,8 @@ import {
   maxClaimCharacters,
   placeholder,
   placeholdersIn,
-} from '../../config/security/jwt-claims.ts';
-import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
-import { printable } from '../../shared/base/text/printable.ts';
-import { isEnvironmentPattern, isPreview } from '../../shared/model/environment-names.ts';
-import { nodeNames } from '../../shared/model/nodes/nodes.ts';
-import { identityKinds, type Rights } from '../../shared/model/tokens.ts';
+} from '../config/security/jwt-claims.ts';
+import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
 
 /** The clock of an issuer may be ahead of this member's clock by this much. */
 export const clockDifferenceMs = 60_000;

@@ -7,9 +7,9 @@ import {
   jwtVerify,
   type LocalJWKSet,
 } from 'jose';
-import { issuerOutageMs } from '../../api/access/access.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
+import { issuerOutageMs } from '../api/access/access.ts';
 import { type IssuerKeys, numberOf } from './issuer-keys.ts';
 
 export interface Accepted {

@@ -1,6 +1,6 @@
 import type { JWK } from 'jose';
-import { isMap } from '../../config/security/jwt-claims.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
+import { isMap } from '../config/security/jwt-claims.ts';
 
 /** Returns `null` unless the text is a JSON object. The error of the parser would quote the text, which could be a secret. */
 export function parseJsonMap(text: string): Readonly<Record<string, unknown>> | null {

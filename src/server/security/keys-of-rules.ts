@@ -1,10 +1,10 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { hashOf } from '../../api/access/secrets.ts';
-import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
-import { keySourceOf } from '../../config/security/key-sources.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
+import { hashOf } from '../api/access/secrets.ts';
+import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
+import { keySourceOf } from '../config/security/key-sources.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 
 /** Gives each JWT rule its set of keys. Rules share a set if they get their keys in the same way. */

@@ -3,13 +3,13 @@
  * start, so that members can be secured one after the other. A member without data is compared with its peers.
  */
 
-import type { MemberOptions } from '../../config/member-options.ts';
-import { anonymousOf } from '../../config/security.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { PeerMessage } from '../../consensus/transport/transport.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
 import { type AnonymousRight, anonymousRights } from '../../shared/model/tokens.ts';
+import type { MemberOptions } from '../config/member-options.ts';
+import { anonymousOf } from '../config/security.ts';
 import { optionDigestsOf } from '../option-records.ts';
 
 const openness: Readonly<Record<AnonymousRight, number>> = { none: 0, read: 1, write: 2 };

@@ -6,8 +6,8 @@
  */
 import { createHmac, hkdfSync, randomBytes } from 'node:crypto';
 import type { JWTPayload } from 'jose';
-import { hashOf } from '../../api/access/secrets.ts';
-import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import { hashOf } from '../api/access/secrets.ts';
+import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
 import type { UserInfoTokens } from '../sign-in/openid-client.ts';
 import { hasClaim, matchesClaim, maxShownValues } from './jwt-rules.ts';
 

@@ -1,8 +1,8 @@
-import type { PrometheusMetrics } from '../../api/metrics/metrics.ts';
 import type { LocalCluster } from '../../member/status/local-cluster.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
 import { certificateFindings, expiringCertificate } from '../../shared/model/advice/expiry.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
+import type { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { certificateGauges } from './certificate-expiry.ts';
 import type { ServedTls } from './client-tls.ts';
 

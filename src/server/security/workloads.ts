@@ -1,12 +1,12 @@
 import type { JWTPayload } from 'jose';
 import type { Logger } from 'pino';
-import { parseClaimedIssuer } from '../../api/access/claimed-issuer.ts';
-import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
-import { hashOf } from '../../api/access/secrets.ts';
-import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
+import { parseClaimedIssuer } from '../api/access/claimed-issuer.ts';
+import type { Identity, WorkloadIssuers } from '../api/access/identity.ts';
+import { hashOf } from '../api/access/secrets.ts';
+import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
 import type { IssuerKeys } from './issuer-keys.ts';
 import { noMatch, wrongAudience } from './jwt-refusals.ts';
 import {

@@ -1,13 +1,13 @@
 import type { JWTPayload } from 'jose';
 import * as oauth from 'oauth4webapi';
 import type { Logger } from 'pino';
-import type { ConfiguredProvider } from '../../api/sign-in/sign-in-service.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
-import { isSafeUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import type { SignInCallback, SignInRequest, StartedSignIn } from '../../shared/model/access/sign-in.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
+import type { ConfiguredProvider } from '../api/sign-in/sign-in-service.ts';
+import { readSavedFile } from '../config/saved-file.ts';
+import { isSafeUrl, type JwtIssuer } from '../config/security/jwt-issuers.ts';
 import { explainSignInFailure, isClientRejected } from './provider-errors.ts';
 import { fetchFromProvider, type ProviderRequest } from './provider-fetch.ts';
 

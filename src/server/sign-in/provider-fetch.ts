@@ -1,7 +1,7 @@
 import { partsOf } from '../../client/rest/requests.ts';
-import { isSafeUrl } from '../../config/security/jwt-issuers.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
+import { isSafeUrl } from '../config/security/jwt-issuers.ts';
 import { fetchFromIssuer } from './issuer-fetch.ts';
 
 /** A step of the sign-in makes at most four requests, and the web UI waits 25 s for it. */

@@ -1,5 +1,5 @@
 /**
- * The one table that says which instances get traffic through which interface. The interfaces, `test/api/traffic.gate.test.ts` and
+ * The one table that says which instances get traffic through which interface. The interfaces, `test/server/api/traffic.gate.test.ts` and
  * `docs/failures.md` all follow it. A new interface adds a column to `TrafficRow`, and the compiler then asks for the rest.
  */
 

@@ -7,9 +7,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { readConfiguration } from '../../../src/agent/config/read-configuration.ts';
 import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from '../../../src/agent/containers/engine.ts';
 import { HostAgent } from '../../../src/agent/host-agent.ts';
-import { serveDns, startMember } from '../../api/dns/dns-member.ts';
 import { call } from '../../harness/rest.ts';
 import { steps } from '../../process/containers/steps.ts';
+import { serveDns, startMember } from '../../server/api/dns/dns-member.ts';
 import { directoryWith } from '../config/directories.ts';
 import { type Inspection, type RecordedLine, recordingOf } from './recording.ts';
 

@@ -13,8 +13,8 @@ import { type AgentLimits, agentLimits } from '../../../src/agent/forward/limits
 import { createForwarding, type ForwardingOptions } from '../../../src/agent/forwarding.ts';
 import type { Facilities } from '../../../src/client/calls/facilities.ts';
 import type { Endpoint } from '../../../src/shared/model/endpoints.ts';
-import { decode } from '../../api/dns/dns-member.ts';
 import { freePorts } from '../../harness/cluster.ts';
+import { decode } from '../../server/api/dns/dns-member.ts';
 
 const host = '127.0.0.1';
 

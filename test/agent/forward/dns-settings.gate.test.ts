@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
-import { decode, queryOf, startMember } from '../../api/dns/dns-member.ts';
-import { startWithRegions } from '../../api/dns/region-member.ts';
 import { call } from '../../harness/rest.ts';
+import { decode, queryOf, startMember } from '../../server/api/dns/dns-member.ts';
+import { startWithRegions } from '../../server/api/dns/region-member.ts';
 import { configOf } from '../config/directories.ts';
 import { askDns, scriptedMember, startForwarder } from './bench.ts';
 

@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { decode, edns, framed, queryOf, responsesOn, serveDns, startMember } from '../../api/dns/dns-member.ts';
+import { decode, edns, framed, queryOf, responsesOn, serveDns, startMember } from '../../server/api/dns/dns-member.ts';
 import { askDns, scriptedMember, send, startForwarder } from './bench.ts';
 
 let member: Awaited<ReturnType<typeof startMember>>;

@@ -1,6 +1,6 @@
 import { request } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
-import { queryOf, startMember } from '../../api/dns/dns-member.ts';
+import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, scriptedMember, startForwarder } from '../forward/bench.ts';
 

@@ -2,8 +2,8 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { HostAgent } from '../../../src/agent/host-agent.ts';
-import { startMember } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
+import { startMember } from '../../server/api/dns/dns-member.ts';
 import { configOf, directoryWith } from '../config/directories.ts';
 
 /** The files of a `data_dir` by their paths, as Consul 1.7.3 wrote them. Its configuration had the service `filed`. */

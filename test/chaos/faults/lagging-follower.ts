@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';

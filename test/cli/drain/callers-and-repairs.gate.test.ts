@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { reportRefusal } from '../../../src/api/access/limited-readers.ts';
+import { reportRefusal } from '../../../src/server/api/access/limited-readers.ts';
 import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { EnvironmentVerdict } from '../../../src/shared/model/verdict.ts';

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { newToken } from '../../../src/api/access/secrets.ts';
 import { servingOptionsFrom } from '../../../src/cli/serve/client-token.ts';
+import { newToken } from '../../../src/server/api/access/secrets.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'manifest-client-token-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type Restored, restoreWarningsOf } from '../../../src/cli/serve/restore-warnings.ts';
-import { readOptions } from '../../../src/config/options.ts';
+import { readOptions } from '../../../src/server/config/options.ts';
 import { recordedOptionsOf } from '../../../src/server/option-records.ts';
 
 const [secret, otherSecret, token] = ['s'.repeat(32), 'o'.repeat(32), 'the-token-of-the-old-cluster'];

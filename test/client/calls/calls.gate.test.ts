@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { errorTable } from '../../../src/api/error-table.ts';
 import type { CallSettings } from '../../../src/client/calls/attempts.ts';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { type ErrorCode, RegistryError, ManifestClient as RestClient } from '../../../src/client/index.ts';
-import { badRegistrations, registrationWith, validRegistration } from '../../api/bad-input-cases.ts';
+import { errorTable } from '../../../src/server/api/error-table.ts';
+import { badRegistrations, registrationWith, validRegistration } from '../../server/api/bad-input-cases.ts';
 import { clientOf, failureOf, member, protocols, speak } from '../members.ts';
 
 const callsOf = (...given: Parameters<typeof clientOf>) => clientOf(...given).calls;

@@ -7,9 +7,9 @@ import type { Explanation } from '../../../src/shared/model/causes/explanation.t
 import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { AnyWatchEvent, WatchEvent } from '../../../src/shared/model/records.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
-import { FakeRegistry } from '../../api/fake-registry.ts';
-import { errorOf, send } from '../../api/http.ts';
-import { startInFront, startInside } from '../../api/servers.ts';
+import { FakeRegistry } from '../../server/api/fake-registry.ts';
+import { errorOf, send } from '../../server/api/http.ts';
+import { startInFront, startInside } from '../../server/api/servers.ts';
 import { clientOf, member, speak } from '../members.ts';
 import { progress, ScriptedWatch } from '../scripted-watch.ts';
 

@@ -11,9 +11,9 @@ import { parseEvents } from '../../../src/client/rest/events.ts';
 import { readText } from '../../../src/client/rest/requests.ts';
 import { restTransport } from '../../../src/client/rest/rest-member.ts';
 import { issuePeerCertificates } from '../../../src/consensus/transport/tls/peer-certificates.ts';
-import { validRegistration } from '../../api/bad-input-cases.ts';
-import { FakeRegistry } from '../../api/fake-registry.ts';
 import { TcpServer } from '../../consensus/transport/tcp.ts';
+import { validRegistration } from '../../server/api/bad-input-cases.ts';
+import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, noTime, protocols, speak } from '../members.ts';
 

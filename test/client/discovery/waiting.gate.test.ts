@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { DependenciesNotReadyError, RegistryError } from '../../../src/client/index.ts';
-import { FakeRegistry } from '../../api/fake-registry.ts';
+import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak } from '../members.ts';
 import { current, lost, progress, record, registered, ScriptedWatch, synced, turned } from '../scripted-watch.ts';

@@ -1,7 +1,7 @@
 import { Client } from '@grpc/grpc-js';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
-import { startGrpc } from '../../api/servers.ts';
+import { startGrpc } from '../../server/api/servers.ts';
 
 async function watchingMember() {
   const server = await startGrpc();

@@ -3,12 +3,12 @@ import type { MessageTypeDefinition } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
 import protobuf from 'protobufjs';
 import { expect, onTestFinished, test } from 'vitest';
-import { describeFiles } from '../../../src/api/grpc/file-descriptors.ts';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
+import { describeFiles } from '../../../src/server/api/grpc/file-descriptors.ts';
 import { registryServiceName, serviceOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { schema } from '../../../src/shared/grpc-messages/schema.ts';
-import { startGrpc } from '../../api/servers.ts';
 import { freePorts } from '../../harness/cluster.ts';
+import { startGrpc } from '../../server/api/servers.ts';
 
 const body = { name: 'billing', id: 'one', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
-import { startGrpc } from '../../api/servers.ts';
+import { startGrpc } from '../../server/api/servers.ts';
 
 test('after a watch whose connection never opened, the next gRPC watch uses a new connection', async () => {
   const server = await startGrpc();

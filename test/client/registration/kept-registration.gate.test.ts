@@ -3,8 +3,8 @@ import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type KeptRegistration, RegistryError } from '../../../src/client/index.ts';
 import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/shared/model/records.ts';
 import type { CallOptions } from '../../../src/shared/model/service.ts';
-import { FakeRegistry } from '../../api/fake-registry.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak } from '../members.ts';
 

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient, type ServiceDefinition } from '../../../src/client/index.ts';
 import { refusalHeader, servedAsKey, serviceHeader } from '../../../src/shared/model/served-as.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
+import { destroySession } from '../../server/http2/destroy-session.ts';
 import { useIdleClock } from '../idle-clock.ts';
 
 useIdleClock();

@@ -19,10 +19,10 @@ import {
 import type { Member } from '../../../src/member/member.ts';
 import { problemTextOf } from '../../../src/shared/model/advice/findings.ts';
 import type { WatchEvent } from '../../../src/shared/model/records.ts';
-import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { run } from '../../cli/command-line.ts';
 import { identity, membership } from '../../consensus/storage/samples.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { grpcInstance, serveXds } from '../../server/api/xds/xds-client.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 

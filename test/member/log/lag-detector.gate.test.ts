@@ -1,9 +1,9 @@
 import type { AddressInfo } from 'node:net';
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { createRestServer } from '../../../src/api/rest/server.ts';
-import { apisOf, serveDns } from '../../api/dns/dns-member.ts';
-import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
+import { createRestServer } from '../../../src/server/api/rest/server.ts';
+import { apisOf, serveDns } from '../../server/api/dns/dns-member.ts';
+import { grpcInstance, serveXds } from '../../server/api/xds/xds-client.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, type MemoryDisk } from '../memory-cluster.ts';
 import { withholdLog } from '../withhold-log.ts';

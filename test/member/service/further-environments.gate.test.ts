@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Environment } from '../../../src/shared/model/records.ts';
 import { markOf, servedAs, servedAsKey } from '../../../src/shared/model/served-as.ts';
-import { startMember } from '../../api/dns/dns-member.ts';
 import { call } from '../../harness/rest.ts';
+import { startMember } from '../../server/api/dns/dns-member.ts';
 
 const preview = 'pr-12-on-staging';
 let running: Awaited<ReturnType<typeof startMember>>;

@@ -13,8 +13,8 @@ import type { GroupedWatchQuery, StreamedEvent } from '../../../src/shared/model
 import type { InstanceFilter, WatchOptions } from '../../../src/shared/model/service.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
 import { encodeCommand } from '../../../src/state/registry/commands.ts';
-import { FakeRegistry } from '../../api/fake-registry.ts';
-import { startGrpc, startInFront, startInside } from '../../api/servers.ts';
+import { FakeRegistry } from '../../server/api/fake-registry.ts';
+import { startGrpc, startInFront, startInside } from '../../server/api/servers.ts';
 import { testContext } from '../test-context.ts';
 
 /** Two services with four instances each, and the watches of their member. */

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { startMember } from '../../api/dns/dns-member.ts';
+import { startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 
 useVirtualTime();

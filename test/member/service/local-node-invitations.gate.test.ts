@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { hashOf } from '../../../src/api/access/secrets.ts';
+import { hashOf } from '../../../src/server/api/access/secrets.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

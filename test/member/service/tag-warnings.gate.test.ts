@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { directoryWith } from '../../agent/config/directories.ts';
-import { startMember } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
 import { call } from '../../harness/rest.ts';
+import { startMember } from '../../server/api/dns/dns-member.ts';
 
 let running: Awaited<ReturnType<typeof startMember>>;
 

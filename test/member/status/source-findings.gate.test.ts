@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
 import { sourceFindings } from '../../../src/member/status/source-findings.ts';
+import { PrometheusMetrics } from '../../../src/server/api/metrics/metrics.ts';
 import { defaultSourceTimes, type SourceRecord } from '../../../src/shared/model/sources/sources.ts';
 
 const region: SourceRecord = {

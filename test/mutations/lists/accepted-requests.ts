@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const caughtBy = [{ test: 'test/api/accepted-requests.gate.test.ts' }];
+const caughtBy = [{ test: 'test/server/api/accepted-requests.gate.test.ts' }];
 
 /** Bugs with which requests that the API accepts can stop a cluster. */
 export const acceptedRequestMutations: readonly Mutation[] = [

@@ -23,7 +23,7 @@ export const hiddenInstanceMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A limited reader gets the overview',
-    file: 'src/api/operations.ts',
+    file: 'src/server/api/operations.ts',
     search: 'overview: read(({ registry }, _, options) => registry.overview(options)),',
     replacement: 'overview: forLimitedReaders(read(({ registry }, _, options) => registry.overview(options))),',
     caughtBy,

@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const caughtIn = (file: string) => [{ test: `test/api/access/limited-readers/${file}.gate.test.ts` }];
+const caughtIn = (file: string) => [{ test: `test/server/api/access/limited-readers/${file}.gate.test.ts` }];
 
 /** The limit of a token that may read only some services. */
 export const limitedTokenMutations: readonly Mutation[] = [
@@ -23,7 +23,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The refusal of a taken id names a hidden service',
-    file: 'src/api/access/hidden-instances.ts',
+    file: 'src/server/api/access/hidden-instances.ts',
     search: 'readLimit !== undefined &&',
     replacement: 'readLimit === null &&',
     caughtBy: caughtIn('refusals'),
@@ -31,7 +31,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A lookup of a hidden service fails the other lookups in the batch of a gateway',
-    file: 'src/api/access/limited-readers.ts',
+    file: 'src/server/api/access/limited-readers.ts',
     search: 'if (lookups.every(({ name }) => name === hidden.name)) checkLookup(hidden, reader);',
     replacement: 'checkLookup(hidden, reader);',
     caughtBy: caughtIn('refusals'),

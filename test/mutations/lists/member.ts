@@ -316,7 +316,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/state/registry/command-executor.ts',
     search: 'if (crossing) return',
     replacement: 'if (false) return',
-    caughtBy: [{ test: 'test/api/access/nodes/through-agent.gate.test.ts', named: 'from other live nodes' }],
+    caughtBy: [{ test: 'test/server/api/access/nodes/through-agent.gate.test.ts', named: 'from other live nodes' }],
   },
   {
     problem: null,
@@ -577,10 +577,10 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A stream of heartbeats holds the batch that it answered last',
-    file: 'src/api/grpc/heartbeat-stream.ts',
+    file: 'src/server/api/grpc/heartbeat-stream.ts',
     search: '    isIdle = false;\n',
     replacement: '    isIdle = false;\n    Object.assign(stream, { last: requests });\n',
-    caughtBy: [{ test: 'test/api/grpc/heartbeat-stream.gate.test.ts', named: 'holds no batch' }],
+    caughtBy: [{ test: 'test/server/api/grpc/heartbeat-stream.gate.test.ts', named: 'holds no batch' }],
   },
   {
     problem: null,
@@ -695,10 +695,10 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member stops responding, and does not end, when the disk of its log is full',
-    file: 'src/config/logger.ts',
+    file: 'src/server/config/logger.ts',
     search: 'return pino(options, destination ?? standardLog());',
     replacement: 'return destination ? pino(options, destination) : pino(options);',
-    caughtBy: [{ test: 'test/config/log-output.gate.test.ts', named: 'while the disk of its log is full' }],
+    caughtBy: [{ test: 'test/server/config/log-output.gate.test.ts', named: 'while the disk of its log is full' }],
   },
   {
     problem: null,
@@ -717,7 +717,10 @@ export const memberMutations: readonly Mutation[] = [
     search: 'excludeNetwork: true',
     replacement: 'excludeNetwork: false',
     caughtBy: [
-      { test: 'test/api/admission/held-memory.gate.test.ts', named: 'without looking up the names of connected hosts' },
+      {
+        test: 'test/server/api/admission/held-memory.gate.test.ts',
+        named: 'without looking up the names of connected hosts',
+      },
     ],
   },
   {

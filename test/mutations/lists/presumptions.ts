@@ -46,6 +46,6 @@ export const presumptionMutations: readonly Mutation[] = [
     file: 'src/member/checks/check-keeper.ts',
     search: 'isUnexplained && !isPresumed && ',
     replacement: 'isUnexplained && ',
-    caughtBy: [{ test: 'test/api/traffic.gate.test.ts' }],
+    caughtBy: [{ test: 'test/server/api/traffic.gate.test.ts' }],
   },
 ];

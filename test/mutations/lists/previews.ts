@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const ofClients = 'test/client-cases/environment.test.ts';
-const ofLabels = 'test/api/selector/previews.gate.test.ts';
+const ofLabels = 'test/server/api/selector/previews.gate.test.ts';
 
 /** Faults of the fallback from a preview to its base. */
 export const previewMutations: readonly Mutation[] = [

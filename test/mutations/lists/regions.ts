@@ -11,7 +11,10 @@ export const regionMutations: readonly Mutation[] = [
     search: 'environment !== undefined && wanted.some((each) => each !== environment)',
     replacement: 'false',
     caughtBy: [
-      { test: 'test/api/selector/staging-token.gate.test.ts', named: 'production fails over to the peer region' },
+      {
+        test: 'test/server/api/selector/staging-token.gate.test.ts',
+        named: 'production fails over to the peer region',
+      },
     ],
   },
   {

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const ofEnvironments = [{ test: 'test/api/selector/further-environments.gate.test.ts' }];
-const ofReaders = [{ test: 'test/api/access/filtered-reads.gate.test.ts' }];
+const ofEnvironments = [{ test: 'test/server/api/selector/further-environments.gate.test.ts' }];
+const ofReaders = [{ test: 'test/server/api/access/filtered-reads.gate.test.ts' }];
 
 /** Bugs with which a lookup sees other instances than it should. */
 export const visibilityMutations: readonly Mutation[] = [
@@ -24,7 +24,7 @@ export const visibilityMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An xDS stream gets changes for a moment after its token was narrowed',
-    file: 'src/api/xds/stream.ts',
+    file: 'src/server/api/xds/stream.ts',
     search: 'call.requireValidToken();',
     replacement: '',
     caughtBy: ofReaders,

@@ -12,7 +12,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import type { Rights } from '../../../src/shared/model/tokens.ts';
 import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';

@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { Network } from '../../chaos/network.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';

@@ -12,7 +12,7 @@ import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
+import { destroySession } from '../../server/http2/destroy-session.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 

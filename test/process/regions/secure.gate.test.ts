@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { clientAuthorities } from '../../../src/consensus/transport/tls/client-certificates.ts';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { Cluster } from '../../harness/cluster.ts';
 import { Following, restPortsOf } from '../../harness/region-following.ts';
 import { registration } from '../../harness/rest.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { watchResponseBytes } from '../../../src/api/grpc/change-bytes.ts';
 import { decodeEvents, encodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { toChangeEvent } from '../../../src/projections/history/watching.ts';
+import { watchResponseBytes } from '../../../src/server/api/grpc/change-bytes.ts';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { toWatchResponse } from '../../../src/shared/grpc-messages/watch-messages.ts';
 import type { RegistryEvent } from '../../../src/shared/model/machine.ts';

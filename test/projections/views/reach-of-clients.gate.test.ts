@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { startMember } from '../../api/dns/dns-member.ts';
+import { startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 
 useVirtualTime();

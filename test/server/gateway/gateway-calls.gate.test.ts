@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { gatewayMethods } from '../../../src/api/grpc/gateway-service.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
+import { gatewayMethods } from '../../../src/server/api/grpc/gateway-service.ts';
 import { DecodedServices } from '../../../src/server/gateway/decoded-services.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';

@@ -1,7 +1,7 @@
 import { request } from 'node:http';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
-import { startInFront, startInside } from '../../api/servers.ts';
+import { startInFront, startInside } from '../api/servers.ts';
 
 // Only Linux has further loopback addresses by default.
 test.runIf(process.platform === 'linux').each([

@@ -4,12 +4,12 @@ import { type AddressInfo, connect, createServer as createTcpServer, type Socket
 import { Client, credentials, Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { Budget } from '../../../src/api/admission/budget.ts';
-import type { ApiOptions } from '../../../src/api/api-options.ts';
-import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { Budget } from '../../../src/server/api/admission/budget.ts';
+import type { ApiOptions } from '../../../src/server/api/api-options.ts';
+import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 import { serveXdsPort } from '../../../src/server/gateway/xds/xds-port.ts';
 import { run } from '../../cli/command-line.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
+import { destroySession } from '../http2/destroy-session.ts';
 
 const path = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
 const head = { ':status': 200, 'content-type': 'application/grpc' };

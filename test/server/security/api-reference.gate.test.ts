@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { getDocs } from '../../../src/api/rest/contract/other-operations.ts';
-import { whoAmI } from '../../../src/api/rest/contract/token-operations.ts';
-import { registerInstance } from '../../../src/api/rest/contract/write-operations.ts';
+import { getDocs } from '../../../src/server/api/rest/contract/other-operations.ts';
+import { whoAmI } from '../../../src/server/api/rest/contract/token-operations.ts';
+import { registerInstance } from '../../../src/server/api/rest/contract/write-operations.ts';
 import { ask, startSecured } from './secured.ts';
 
 const sectionOf = (page: string, id: string): string =>

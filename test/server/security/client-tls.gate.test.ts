@@ -7,14 +7,14 @@ import tls from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { warningsOf } from '../../../src/config/describe-options.ts';
-import { inheritedOptionsOf } from '../../../src/config/inheritance.ts';
-import { readOptions } from '../../../src/config/options.ts';
 import {
   clientAuthorities,
   issueClientPortCertificate,
 } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { issuePeerCertificates } from '../../../src/consensus/transport/tls/peer-certificates.ts';
+import { warningsOf } from '../../../src/server/config/describe-options.ts';
+import { inheritedOptionsOf } from '../../../src/server/config/inheritance.ts';
+import { readOptions } from '../../../src/server/config/options.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ca, instanceOf, startSecured, temporaryDirectory } from './secured.ts';
 

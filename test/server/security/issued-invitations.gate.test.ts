@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Identity } from '../../../src/api/access/identity.ts';
 import { PeerListener } from '../../../src/consensus/transport/grpc/peer-listener.ts';
 import { Invitations, redeem } from '../../../src/consensus/transport/tls/invitations.ts';
 import { peerTls } from '../../../src/consensus/transport/tls/peer-tls.ts';
+import type { Identity } from '../../../src/server/api/access/identity.ts';
 import { IssuedInvitations } from '../../../src/server/security/issued-invitations.ts';
 import type { AuditNote } from '../../../src/shared/model/access/audit.ts';
 import type { StoredToken } from '../../../src/shared/model/tokens.ts';

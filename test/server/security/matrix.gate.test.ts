@@ -6,22 +6,22 @@ import { text } from 'node:stream/consumers';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { pino } from 'pino';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Right } from '../../../src/api/access/access.ts';
-import { consulRoutes } from '../../../src/api/consul/routes.ts';
-import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
-import { mcpRoute } from '../../../src/api/mcp/route.ts';
-import { operations } from '../../../src/api/operations.ts';
-import type { ApiEndpoint } from '../../../src/api/rest/contract/endpoint.ts';
 import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
+import type { Right } from '../../../src/server/api/access/access.ts';
+import { consulRoutes } from '../../../src/server/api/consul/routes.ts';
+import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
+import { mcpRoute } from '../../../src/server/api/mcp/route.ts';
+import { operations } from '../../../src/server/api/operations.ts';
+import type { ApiEndpoint } from '../../../src/server/api/rest/contract/endpoint.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
-import { claimId, endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
-import { requestBeside } from '../../api/grpc/grpc-calls.ts';
-import { nodeWithToken, RawXdsStream } from '../../api/xds/xds-client.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
+import { claimId, endpoints, messageFor, methods, pathOf } from '../api/all-operations.ts';
+import { requestBeside } from '../api/grpc/grpc-calls.ts';
+import { nodeWithToken, RawXdsStream } from '../api/xds/xds-client.ts';
+import { destroySession } from '../http2/destroy-session.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const target = { name: 'billing', id: 'billing-1' };
@@ -234,7 +234,7 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
     if (status === grpcStatus.UNAUTHENTICATED) return 'unauthorized';
     return status === grpcStatus.PERMISSION_DENIED || inBatch ? 'forbidden' : 'allowed';
   }).finally(() => destroySession(session));
-  // The member skips the leases of other environments without an error, as test/api/access/environments.gate.test.ts shows.
+  // The member skips the leases of other environments without an error, as test/server/api/access/environments.gate.test.ts shows.
   const skipped = operation === operations.extendLeases && { 'of another environment': 'allowed' };
   expect(outcomes).toEqual({ ...expected[operation.right], ...skipped });
 });

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { readOptions } from '../../../src/config/options.ts';
+import { readOptions } from '../../../src/server/config/options.ts';
 import { serveMember } from '../../../src/server/serve-member.ts';
 import { temporaryDirectory } from '../../agent/forward/bench.ts';
 import { run } from '../../cli/command-line.ts';

@@ -5,12 +5,12 @@ import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { hashOf, newToken } from '../../../src/api/access/secrets.ts';
-import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { definitionOf, requestBeside } from '../../api/grpc/grpc-calls.ts';
+import { hashOf, newToken } from '../../../src/server/api/access/secrets.ts';
+import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 import { useIdleClock } from '../../client/idle-clock.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
+import { definitionOf, requestBeside } from '../api/grpc/grpc-calls.ts';
+import { destroySession } from '../http2/destroy-session.ts';
 import { adminToken, ask, ca, instanceOf, open, type Secured, startSecured } from './secured.ts';
 
 // A client that takes its member for slow checks it, and asks for a further token to do so.

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { readOptions } from '../../../src/config/options.ts';
 import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
+import { readOptions } from '../../../src/server/config/options.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 

@@ -1,9 +1,9 @@
-import type { Call } from '../../../src/api/call.ts';
-import { respond } from '../../../src/api/dns/responder.ts';
-import { statusOf } from '../../../src/api/error-table.ts';
-import type { Permissions, Services } from '../../../src/api/operation-context.ts';
-import { ConsulAgent } from '../../../src/api/operations/consul-agent.ts';
 import type { Member } from '../../../src/member/member.ts';
+import type { Call } from '../../../src/server/api/call.ts';
+import { respond } from '../../../src/server/api/dns/responder.ts';
+import { statusOf } from '../../../src/server/api/error-table.ts';
+import type { Permissions, Services } from '../../../src/server/api/operation-context.ts';
+import { ConsulAgent } from '../../../src/server/api/operations/consul-agent.ts';
 import { dnsQueryPath } from '../../../src/shared/listeners/agent-protocol.ts';
 import { encodeResponse, type Query, readQuery } from '../../../src/shared/listeners/dns-packets.ts';
 import type { ListingScope, ListingView } from '../../../src/shared/model/compat.ts';

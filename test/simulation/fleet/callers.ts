@@ -1,11 +1,11 @@
 /** The programs that look for a service, each through one interface. */
 
 import dnsPacket from 'dns-packet';
-import { forms, viewOf } from '../../../src/api/consul/views.ts';
-import { findingCandidates, type Group, grouping } from '../../../src/api/xds/groups.ts';
-import { matcherOfName, parseXdsName, type XdsName } from '../../../src/api/xds/names.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { Member } from '../../../src/member/member.ts';
+import { forms, viewOf } from '../../../src/server/api/consul/views.ts';
+import { findingCandidates, type Group, grouping } from '../../../src/server/api/xds/groups.ts';
+import { matcherOfName, parseXdsName, type XdsName } from '../../../src/server/api/xds/names.ts';
 import type { ListingView } from '../../../src/shared/model/compat.ts';
 import type { InstanceRecord } from '../../../src/shared/model/records.ts';
 import { datacenter, resolveAt } from '../agents/member-api.ts';

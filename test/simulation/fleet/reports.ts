@@ -1,11 +1,11 @@
 /** Reads the reports as somebody on call would, and puts them into words for the story. */
 
-import { readProblems } from '../../../src/api/mcp/problems.ts';
-import type { McpReader } from '../../../src/api/mcp/reader.ts';
-import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { problemsIn } from '../../../src/cli/terminal/verdicts.ts';
 import type { Member } from '../../../src/member/member.ts';
+import { readProblems } from '../../../src/server/api/mcp/problems.ts';
+import type { McpReader } from '../../../src/server/api/mcp/reader.ts';
+import { renderingServices } from '../../../src/server/api/metrics/service-metrics.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import type { Overview } from '../../../src/shared/model/overview.ts';

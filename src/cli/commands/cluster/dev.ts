@@ -1,6 +1,6 @@
 import { Option } from 'commander';
-import { devDirectory } from '../../../config/secret-files.ts';
 import { privateUmask } from '../../../consensus/storage/make-directory.ts';
+import { devDirectory } from '../../../server/config/secret-files.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { withAccess } from '../../dev/dev-access.ts';

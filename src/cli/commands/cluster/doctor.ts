@@ -1,8 +1,8 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { z } from 'zod';
-import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
-import { pastLinksOfRoot } from '../../../config/root-links.ts';
+import { creatingFile, writingInto } from '../../../server/config/owner-writes.ts';
+import { pastLinksOfRoot } from '../../../server/config/root-links.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
 import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';

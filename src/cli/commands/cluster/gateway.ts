@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import type { ZodType } from 'zod';
-import { addressOf } from '../../../config/addresses.ts';
-import { createLogger } from '../../../config/logger.ts';
-import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
-import { variableOf } from '../../../config/option-table.ts';
+import { addressOf } from '../../../server/config/addresses.ts';
+import { createLogger } from '../../../server/config/logger.ts';
+import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../server/config/option-schemas.ts';
+import { variableOf } from '../../../server/config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { caOption, readCa } from '../../options/connection-options.ts';

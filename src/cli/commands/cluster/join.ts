@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { warningsOf } from '../../../config/describe-options.ts';
-import { isHostAndPort } from '../../../config/option-schemas.ts';
-import { type OptionSpec, variableOf } from '../../../config/option-table.ts';
-import type { MemberOptions } from '../../../config/options.ts';
 import { isInvitation } from '../../../consensus/transport/tls/invitations.ts';
+import { warningsOf } from '../../../server/config/describe-options.ts';
+import { isHostAndPort } from '../../../server/config/option-schemas.ts';
+import { type OptionSpec, variableOf } from '../../../server/config/option-table.ts';
+import type { MemberOptions } from '../../../server/config/options.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { logAfterJoining, showJoining } from '../../cluster/join-progress.ts';
 import { flagOf } from '../../options/member-flags.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
-import type { Invitation } from '../../../api/api-options.ts';
 import { initialMembership } from '../../../consensus/raft/membership.ts';
 import { parseAddress } from '../../../consensus/transport/address.ts';
 import { problemWith } from '../../../member/membership/membership-keeper.ts';
 import { refuseLossOfQuorum } from '../../../member/membership/operator-requests.ts';
+import type { Invitation } from '../../../server/api/api-options.ts';
 import { isLoopback } from '../../../shared/base/loopback.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { names } from '../../../shared/model/advice/advice-text.ts';

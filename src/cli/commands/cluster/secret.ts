@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { creatingFile } from '../../../config/owner-writes.ts';
-import { createSecretFile } from '../../../config/secret-writing.ts';
+import { creatingFile } from '../../../server/config/owner-writes.ts';
+import { createSecretFile } from '../../../server/config/secret-writing.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { configVariable, optionTable } from '../../../config/option-table.ts';
+import { configVariable, optionTable } from '../../../server/config/option-table.ts';
 import { flagOf, type ServeFlags } from '../../options/member-flags.ts';
 import { runMember } from '../../serve/run-member.ts';
 import { exitWithParentFlag } from '../../terminal/stop-signals.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { isEveryInterface } from '../../../config/addresses.ts';
-import { isHostAndPort } from '../../../config/option-schemas.ts';
+import { isEveryInterface } from '../../../server/config/addresses.ts';
+import { isHostAndPort } from '../../../server/config/option-schemas.ts';
 import { flagOf } from '../../options/member-flags.ts';
 import { type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
 import { judgeHosts } from '../../serve/listening-hosts.ts';

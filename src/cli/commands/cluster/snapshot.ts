@@ -2,9 +2,6 @@ import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, s
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { Argument } from 'commander';
-import { optionTable } from '../../../config/option-table.ts';
-import { ownerGuard } from '../../../config/owner-rights.ts';
-import { creatingFile, writingAsOwner } from '../../../config/owner-writes.ts';
 import { reasonsOf } from '../../../consensus/storage/failures.ts';
 import { DiskFiles } from '../../../consensus/storage/files.ts';
 import { makeDirectory, privateUmask } from '../../../consensus/storage/make-directory.ts';
@@ -22,6 +19,9 @@ import {
   UsedDirectoryError,
   withFile,
 } from '../../../member/backup/backup-files.ts';
+import { optionTable } from '../../../server/config/option-table.ts';
+import { ownerGuard } from '../../../server/config/owner-rights.ts';
+import { creatingFile, writingAsOwner } from '../../../server/config/owner-writes.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';

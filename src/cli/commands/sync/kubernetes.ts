@@ -1,5 +1,5 @@
 import { watchExpiry } from '../../../client/calls/expiry-warnings.ts';
-import { port } from '../../../config/option-schemas.ts';
+import { port } from '../../../server/config/option-schemas.ts';
 import { type AccessFlags, findCluster, originOf } from '../../../sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../sync/kubernetes/kubernetes-api.ts';
 import { kubernetesOrigin } from '../../../sync/kubernetes/kubernetes-origin.ts';

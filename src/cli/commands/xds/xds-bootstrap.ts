@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { Option } from 'commander';
 import { bearerToken } from '../../../client/calls/token.ts';
-import { isHostAndPort } from '../../../config/option-schemas.ts';
+import { isHostAndPort } from '../../../server/config/option-schemas.ts';
 import {
   addAddressOptions,
   type ConnectionFlags,

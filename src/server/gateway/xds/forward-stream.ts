@@ -1,12 +1,12 @@
 import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { unescape as percentDecoded } from 'node:querystring';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import type { Exchange } from '../../../api/grpc/calls.ts';
-import { MessageReader, withPrefix } from '../../../api/grpc/protocol/message-reader.ts';
-import type { ServerCall } from '../../../api/grpc/protocol/server-call.ts';
-import type { CallStatus } from '../../../api/grpc/protocol/status.ts';
-import { requestIdHeader } from '../../../api/request-id.ts';
 import { maxResponseBytes } from '../../../client/grpc/channel.ts';
+import type { Exchange } from '../../api/grpc/calls.ts';
+import { MessageReader, withPrefix } from '../../api/grpc/protocol/message-reader.ts';
+import type { ServerCall } from '../../api/grpc/protocol/server-call.ts';
+import type { CallStatus } from '../../api/grpc/protocol/status.ts';
+import { requestIdHeader } from '../../api/request-id.ts';
 import type { MemberChoice, Upstream } from './member-choice.ts';
 
 /** These codes blame the client, so another member would respond in the same way. */

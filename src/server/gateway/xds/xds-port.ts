@@ -1,9 +1,9 @@
-import type { ApiOptions } from '../../../api/api-options.ts';
-import { methodsOf } from '../../../api/grpc/calls.ts';
-import { GrpcConnections } from '../../../api/grpc/listeners.ts';
-import { GrpcServer } from '../../../api/grpc/protocol/grpc-server.ts';
-import { operations } from '../../../api/operations.ts';
-import { Pipeline } from '../../../api/pipeline.ts';
+import type { ApiOptions } from '../../api/api-options.ts';
+import { methodsOf } from '../../api/grpc/calls.ts';
+import { GrpcConnections } from '../../api/grpc/listeners.ts';
+import { GrpcServer } from '../../api/grpc/protocol/grpc-server.ts';
+import { operations } from '../../api/operations.ts';
+import { Pipeline } from '../../api/pipeline.ts';
 import { forwardStream } from './forward-stream.ts';
 import { MemberChoice, type MemberChoiceOptions } from './member-choice.ts';
 

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { RegistryError } from '../../../../src/shared/model/errors.ts';
-import { operatorFor, type RestTestServer, startInside } from '../../../api/servers.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
+import { operatorFor, type RestTestServer, startInside } from '../../../server/api/servers.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf, stream } from '../../scripted-member.ts';
 

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readOptions } from '../../../../src/config/options.ts';
+import { readOptions } from '../../../../src/server/config/options.ts';
 import { run } from '../../command-line.ts';
 
 let directory = '';

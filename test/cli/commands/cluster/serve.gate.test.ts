@@ -7,13 +7,13 @@ import { memberOptionsFrom } from '../../../../src/cli/options/member-flags.ts';
 import { explainStartFailure } from '../../../../src/cli/serve/start-failure.ts';
 import { CommandError } from '../../../../src/cli/terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../../../src/cli/terminal/stop-signals.ts';
-import { createLogger } from '../../../../src/config/logger.ts';
 import { DirectoryError } from '../../../../src/consensus/storage/make-directory.ts';
 import { StorageLockedError } from '../../../../src/consensus/storage/storage.ts';
+import { createLogger } from '../../../../src/server/config/logger.ts';
 import { serveGateway } from '../../../../src/server/serve-gateway.ts';
-import { validRegistration } from '../../../api/bad-input-cases.ts';
-import { type HttpRequest, send } from '../../../api/http.ts';
 import { freePorts } from '../../../harness/cluster.ts';
+import { validRegistration } from '../../../server/api/bad-input-cases.ts';
+import { type HttpRequest, send } from '../../../server/api/http.ts';
 import { run } from '../../command-line.ts';
 
 describe('serve', () => {

@@ -2,9 +2,9 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { WatchEvent } from '../../../../src/shared/model/records.ts';
 import type { WatchQuery } from '../../../../src/shared/model/service.ts';
-import { startWithRegions } from '../../../api/dns/region-member.ts';
 import { useIdleClock } from '../../../client/idle-clock.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';
+import { startWithRegions } from '../../../server/api/dns/region-member.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 
 useVirtualTime();

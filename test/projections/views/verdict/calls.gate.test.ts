@@ -1,10 +1,10 @@
 import { Registry } from 'prom-client';
 import { beforeEach, expect, test } from 'vitest';
-import { verdictBeside } from '../../../../src/api/mcp/verdicts.ts';
-import { addVerdictGauges } from '../../../../src/api/metrics/verdict-gauges.ts';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../../src/cli/terminal/graph-views.ts';
 import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
+import { verdictBeside } from '../../../../src/server/api/mcp/verdicts.ts';
+import { addVerdictGauges } from '../../../../src/server/api/metrics/verdict-gauges.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import type { CallFailure } from '../../../../src/shared/model/causes/call-reports.ts';

@@ -2,10 +2,6 @@
 
 import { Registry } from 'prom-client';
 import { expect } from 'vitest';
-import type { McpReader } from '../../../../src/api/mcp/reader.ts';
-import { tools } from '../../../../src/api/mcp/tools.ts';
-import { addVerdictGauges } from '../../../../src/api/metrics/verdict-gauges.ts';
-import { operations } from '../../../../src/api/operations.ts';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
 import { renderServices } from '../../../../src/cli/commands/instances/services.ts';
@@ -15,6 +11,10 @@ import { makingOverview } from '../../../../src/projections/views/overview-maker
 import { addingVerdicts } from '../../../../src/projections/views/verdict/index.ts';
 import { findingServiceStates } from '../../../../src/projections/views/verdict/service-states.ts';
 import { explain } from '../../../../src/projections/views/why/index.ts';
+import type { McpReader } from '../../../../src/server/api/mcp/reader.ts';
+import { tools } from '../../../../src/server/api/mcp/tools.ts';
+import { addVerdictGauges } from '../../../../src/server/api/metrics/verdict-gauges.ts';
+import { operations } from '../../../../src/server/api/operations.ts';
 import { Scheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';

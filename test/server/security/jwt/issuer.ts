@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
-import type { Identity } from '../../../../src/api/access/identity.ts';
-import { jwtIssuers } from '../../../../src/config/security/jwt-issuers.ts';
+import type { Identity } from '../../../../src/server/api/access/identity.ts';
+import { jwtIssuers } from '../../../../src/server/config/security/jwt-issuers.ts';
 import { Workloads } from '../../../../src/server/security/workloads.ts';
 import type { RegistryError } from '../../../../src/shared/model/errors.ts';
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { readOptions } from '../../../../src/config/options.ts';
+import { readOptions } from '../../../../src/server/config/options.ts';
 import { matchesPattern } from '../../../../src/shared/model/tokens.ts';
 import { newKey, saved, trusting } from './issuer.ts';
 

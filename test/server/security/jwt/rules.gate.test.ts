@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { type Identity, toIdentityRecord } from '../../../../src/api/access/identity.ts';
-import { readOptions } from '../../../../src/config/options.ts';
+import { type Identity, toIdentityRecord } from '../../../../src/server/api/access/identity.ts';
+import { readOptions } from '../../../../src/server/config/options.ts';
 import { type ReadLimit, seesShared } from '../../../../src/shared/model/access/read-limits.ts';
 import { identityText } from '../../../../src/shared/model/tokens.ts';
 import { inSeconds, newKey, saved, trusting } from './issuer.ts';

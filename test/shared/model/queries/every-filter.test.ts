@@ -11,14 +11,14 @@ import {
 } from '../../../../src/shared/model/queries/query-parameters.ts';
 import type { InstanceFilter } from '../../../../src/shared/model/service.ts';
 import { TestRegions } from '../../../../src/testing/test-regions.ts';
-import { startMemberApis } from '../../../api/access/member-apis.ts';
+import { startMemberApis } from '../../../server/api/access/member-apis.ts';
 
 /** Each service has one instance. Without a filter, a read returns all except `copied`, and the member's own service. */
 const services = ['copied', 'plain', 'special', 'unsure'] as const;
 
 /**
  * Each case has a filter, and the only service that it selects. `include_environment` selects nothing, and is tested in
- * `test/api/selector/further-environments.gate.test.ts`.
+ * `test/server/api/selector/further-environments.gate.test.ts`.
  */
 const cases: Record<
   Exclude<FilterParameter, 'include_environment'>,

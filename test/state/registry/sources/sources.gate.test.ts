@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { recordsJson } from '../../../../src/api/record-json.ts';
 import { reasonOf } from '../../../../src/projections/history/change-reasons.ts';
+import { recordsJson } from '../../../../src/server/api/record-json.ts';
 import type { Command } from '../../../../src/shared/model/machine.ts';
 import type { ChangeSourceCommand } from '../../../../src/shared/model/sources/source-commands.ts';
 import { maxSources } from '../../../../src/shared/model/sources/sources.ts';

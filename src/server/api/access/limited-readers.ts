@@ -1,0 +1,102 @@
+/** This file decides which reads a limited reader may ask for. `shared/model/visibility.ts` filters their results. */
+
+import { andThen } from '../../../shared/base/eventually.ts';
+import { nodeInstanceKey } from '../../../shared/consul/hosted-registration.ts';
+import { allServices, mayLookUp, type ReadLimit, readGrantOf } from '../../../shared/model/access/read-limits.ts';
+import type { ListingScope } from '../../../shared/model/compat.ts';
+import { invalidParameter, RegistryError } from '../../../shared/model/errors.ts';
+import type { ServiceLookup } from '../../../shared/model/gateway.ts';
+import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
+import type { ClusterStatus, HealthReport, InstanceFilter } from '../../../shared/model/service.ts';
+import type { Rights } from '../../../shared/model/tokens.ts';
+import type { Operation } from '../operations.ts';
+import type { Identity } from './identity.ts';
+
+/** @param rules the rights of a token, or of each rule that a JWT matches */
+export function readLimitOf(
+  rules: readonly Pick<Rights, 'read_services' | 'write' | 'environments'>[],
+  node: string | undefined,
+): ReadLimit {
+  return { grants: rules.map(readGrantOf), ...(node && { nodeId: nodeInstanceKey(node).id }) };
+}
+
+/** What an operation does differently for a limited reader. */
+interface Opening<In, Out> {
+  /** @throws RegistryError if the input asks for something that the reader may not see */
+  check?(input: In, reader: Reader): void;
+  /** Removes from a result what the reader may not see. The member has already filtered all instances. */
+  reduce?(result: Out): Out;
+}
+
+type Reader = Pick<Identity, 'name'> & { readonly readLimit: ReadLimit };
+
+const isLimited = (identity: Identity): identity is Identity & Reader => identity.readLimit !== undefined;
+
+/** Opens a read to limited readers, whom `Access.authorize` refuses everywhere else. */
+export function forLimitedReaders<In, Out>(
+  operation: Operation<In, Out>,
+  { check, reduce }: Opening<NoInfer<In>, NoInfer<Out>> = {},
+): Operation<In, Out> {
+  return {
+    ...operation,
+    forLimitedReaders: true,
+    run(services, input, options, caller) {
+      const { identity } = caller;
+      if (!isLimited(identity)) return operation.run(services, input, options, caller);
+      check?.(input, identity);
+      const result = operation.run(services, input, options, caller);
+      return reduce ? andThen(result, reduce) : result;
+    },
+  };
+}
+
+/** @param what is the object of "may not read" */
+export function reportRefusal({ name }: Pick<Identity, 'name'>, what = 'reports'): RegistryError {
+  const message = `The token "${name}" may not read ${what}, which needs the right to read all services: use a token without --read-services.`;
+  return new RegistryError('forbidden', message, { details: { required: allServices } });
+}
+
+/** An empty result would look like an outage, so the lookup fails. It does so whether or not the service exists. */
+export function checkLookup({ name: service }: { readonly name: string }, { name, readLimit }: Reader): void {
+  if (mayLookUp(readLimit, service)) return;
+  const message = `The token "${name}" may not read the service "${service}": add that service to its --read-services.`;
+  throw new RegistryError('forbidden', message, { field: 'name', value: service, details: { required: allServices } });
+}
+
+/**
+ * A gateway combines the lookups of one token, and fails all of them if the call is forbidden. After an invalid
+ * parameter, gateways of all releases send each lookup alone, so that only the forbidden one fails.
+ */
+export function checkLookups(lookups: readonly ServiceLookup[], reader: Reader): void {
+  const hidden = lookups.find(({ name }) => !mayLookUp(reader.readLimit, name));
+  if (!hidden) return;
+  if (lookups.every(({ name }) => name === hidden.name)) checkLookup(hidden, reader);
+  throw invalidParameter('lookups', 'The token may not read the service of every lookup. Send each lookup alone.');
+}
+
+/** Checks the query of a list, a watch or the history. */
+export function checkQuery(
+  { services = [], cluster_events }: InstanceFilter & { readonly cluster_events?: boolean | undefined },
+  reader: Reader,
+): void {
+  // The event `expected` names a service.
+  if (cluster_events) throw reportRefusal(reader, 'the events of the registry itself');
+  for (const name of services) checkLookup({ name }, reader);
+}
+
+export function checkListing({ scope }: { readonly scope: ListingScope }, reader: Reader): void {
+  // Consul's API reads the instances that stand for the nodes as a list, and a list is filtered.
+  // Its lists that are always empty read a service without a name.
+  if (scope.of !== 'service' || standsForNodes(scope.name) || scope.name === '') return;
+  const other = scope.standIn ?? scope.distinctName;
+  if (other === undefined || !mayLookUp(reader.readLimit, other)) checkLookup(scope, reader);
+}
+
+/** Findings quote instances and addresses. */
+export function statusWithoutFindings(status: ClusterStatus): ClusterStatus {
+  return { ...status, advice: null, findings: [] };
+}
+
+export function healthWithoutFindings({ reason: _reason, findings: _findings, ...report }: HealthReport): HealthReport {
+  return report;
+}

@@ -1,0 +1,30 @@
+import { isFurther } from '../../../shared/model/environment-names.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { defaultVisibility, naming, type Visibility } from '../../../shared/model/visibility.ts';
+import type { Identity } from './identity.ts';
+
+/** Each request has an identity of its own, but the requests of one token share the objects with its limits. */
+const known = new WeakMap<object, Visibility>();
+
+/** Returns what the lookups of a caller see if they name no environment. A token names a further environment only if it has no other. */
+export function visibilityOf(identity: Identity): Visibility {
+  const limits = identity.readLimit ?? identity.grants ?? identity.environments;
+  if (!limits) return defaultVisibility;
+  let visibility = known.get(limits);
+  if (!visibility) {
+    visibility = derived(identity);
+    known.set(limits, visibility);
+  }
+  return visibility;
+}
+
+function derived({ readLimit: limit, grants, environments }: Identity): Visibility {
+  // The value `undefined` stands for a rule that is not limited to environments.
+  const rules = limit?.grants ?? grants ?? [{ environments }];
+  const all = [...new Set(rules.flatMap((rule): readonly (string | undefined)[] => rule.environments ?? [undefined]))];
+  const [first] = all;
+  const defaultEnvironment = all.length === 1 && isFurther(first) ? (first as Environment) : undefined;
+  return naming(limit || defaultEnvironment ? { named: [], defaultEnvironment, limit } : defaultVisibility, [
+    defaultEnvironment,
+  ]);
+}

@@ -1,0 +1,49 @@
+/** Shows the members of the cluster as the servers in Consul's reads below `operator/`. */
+
+import { consulVersion } from '../../../shared/consul/agent-api.ts';
+import { keepsUp } from '../../../shared/model/advice/commit-ability.ts';
+import { endpointOf, endpointText } from '../../../shared/model/endpoints.ts';
+import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
+
+export interface AutopilotHealth {
+  readonly Healthy: boolean;
+  readonly FailureTolerance: number;
+  readonly Servers: readonly object[];
+}
+
+/** Returns the address by which Consul's API names a member, or an empty text if the address is unknown. */
+export function addressOf(member: MemberStatus | undefined): string {
+  const endpoint = endpointOf(member?.rest_address ?? '');
+  return endpoint ? endpointText(endpoint) : '';
+}
+
+function serverOf(member: MemberStatus, leader: string | null): object {
+  return { ID: member.id, Address: addressOf(member), Leader: member.id === leader, Voter: member.voter };
+}
+
+export function raftConfigurationOf(members: readonly MemberStatus[], leader: string | null): object {
+  const Servers = members.map((member) => ({
+    ...serverOf(member, leader),
+    Node: member.id,
+    ProtocolVersion: '3',
+    LastIndex: member.commit_index,
+  }));
+  // The status does not say at which entry the membership has changed last.
+  return { Servers, Index: 0 };
+}
+
+/** The cluster is healthy only if all of its servers are, as in Consul. */
+export function autopilotHealthOf({ members, leader, failures_tolerated }: ClusterStatus): AutopilotHealth {
+  const Servers = members.map((member) => ({
+    ...serverOf(member, leader),
+    Name: member.id,
+    SerfStatus: member.reachable ? 'alive' : 'failed',
+    Version: consulVersion,
+    LastContact: `${Math.round(member.last_contact_ms ?? 0)}ms`,
+    LastTerm: member.term,
+    LastIndex: member.commit_index,
+    Healthy: leader !== null && keepsUp(member),
+  }));
+  const Healthy = leader !== null && Servers.every((server) => server.Healthy);
+  return { Healthy, FailureTolerance: failures_tolerated, Servers };
+}

@@ -1,0 +1,85 @@
+/** Serves the reads of Consul's API that can ask for the copies of peer regions (docs/consul.md#other-regions). */
+
+import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
+import type { Listing, ListingScope, ListingView } from '../../../shared/model/compat.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { isPeerRegion, listedDatacenter } from '../../../shared/model/regions/listed-regions.ts';
+import { ChangedRights } from '../access/access.ts';
+import type { Identity } from '../access/identity.ts';
+import type { CompatOptions } from '../api-options.ts';
+import type { Call, Freshness } from '../call.ts';
+import type { RestReply, RestRequest } from '../http/route.ts';
+import { operations } from '../operations.ts';
+import { parseFreshness, setIndexHeaders, valuesOf } from './requests.ts';
+import type { Built } from './views.ts';
+
+/** Returns the regions that the parameter `dc` asks for, as the `datacenter` of a `ListingScope`. */
+export function askedDatacenter(request: RestRequest, { datacenter }: CompatOptions): string | undefined {
+  const [dc] = valuesOf(request, 'dc');
+  return dc ? listedDatacenter(dc, datacenter) : undefined;
+}
+
+/** Returns the names of all regions. Consul's clients expect their own datacenter first, and the others by distance. */
+export function datacentersOf({ datacenter, service }: CompatOptions): string[] {
+  // After a restore or a new `--datacenter`, a remote source can have the name of this cluster.
+  return [...new Set([datacenter, ...service.regions().map(({ name }) => name)])];
+}
+
+/** Reads a listing, and sets the headers of its response. @throws RegistryError if the scope names an unknown region */
+export function readListing<T>(
+  request: RestRequest,
+  reply: RestReply,
+  options: CompatOptions,
+  scope: ListingScope,
+  view: ListingView<Built<T>>,
+): Eventually<Built<T>> {
+  // As in Consul, the lists below `agent/` ignore `dc`, `index` and `wait`.
+  const [freshness, asked] = scope.of === 'agent' ? [] : [parseFreshness(request), scope.datacenter];
+  return andThen(runListing(request.call, { scope, view }, freshness), (listing) => {
+    const shift = indexShiftOf(request.call.identity);
+    const { value, index, stalenessMs } = listing as Listing<Built<T>>;
+    const isNamed = asked !== undefined && isPeerRegion(asked);
+    if (isNamed && !options.service.region(asked)) throw unknownRegion(options);
+    // An empty result from a named region has an age too.
+    const ages = (isNamed ? [asked] : value.regions).map((name) => options.service.region(name)?.age ?? 0);
+    setIndexHeaders(reply, { index: index + shift, stalenessMs }, Math.round(1_000 * Math.max(0, ...ages)));
+    if (request.call.identity.readLimit) reply.header('x-consul-results-filtered-by-acls', 'true');
+    return value;
+  });
+}
+
+/** Consul's clients report a failed query as an error, so a blocking query whose token changes responds with the new rights. */
+function runListing(
+  call: Call,
+  input: { readonly scope: ListingScope; readonly view: ListingView<unknown> },
+  freshness: Freshness | undefined,
+): Eventually<Listing<unknown>> {
+  if (!freshness?.longPoll) return call.run(operations.listing, input, freshness);
+  const longPoll = { ...freshness.longPoll, after: freshness.longPoll.after - indexShiftOf(call.identity) };
+  return Promise.resolve(call.run(operations.listing, input, { ...freshness, longPoll })).catch((error: unknown) => {
+    if (!(error instanceof ChangedRights)) throw error;
+    call.admit(operations.listing);
+    return call.run(operations.listing, input, { ...freshness, longPoll: undefined });
+  });
+}
+
+/**
+ * Returns the number that is added to the indexes of a token. An update that changes what the token sees has no revision,
+ * and Consul's clients ignore a response with an index that they know. So such an update must raise the indexes.
+ */
+function indexShiftOf({ visibilityRevision, updates = 0 }: Identity): number {
+  return visibilityRevision === undefined ? 0 : updates;
+}
+
+/** The message begins as that of Consul, because clients look for those words. */
+function unknownRegion(options: CompatOptions): RegistryError {
+  const [own, ...others] = datacentersOf(options);
+  const advice =
+    others.length === 0
+      ? '. Omit ?dc, or start the members with another --datacenter.'
+      : `, and has copies of ${others.join(', ')}. Omit ?dc, or use one of these names.`;
+  return new RegistryError(
+    'service_unavailable',
+    `No path to datacenter. This cluster is the datacenter "${own}"${advice}`,
+  );
+}

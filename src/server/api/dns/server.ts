@@ -1,0 +1,168 @@
+import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, isIPv6, type Server, Socket } from 'node:net';
+import { andThen } from '../../../shared/base/eventually.ts';
+import { inNetworks } from '../../../shared/base/networks.ts';
+import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
+import {
+  encodeResponse,
+  maxQueryBytes,
+  type Response,
+  readQuery,
+  responseCodes,
+} from '../../../shared/listeners/dns-packets.ts';
+import { clientOf } from '../admission/client-address.ts';
+import type { ApiOptions, CompatOptions } from '../api-options.ts';
+import { Call } from '../call.ts';
+import { operations } from '../operations.ts';
+import { Pipeline } from '../pipeline.ts';
+import { dnsClusterOf } from './over-http.ts';
+import { type DnsCluster, respond } from './responder.ts';
+
+export interface DnsOptions extends ApiOptions {
+  readonly compat: CompatOptions;
+  /** The networks whose clients may send queries. An empty list allows all clients. */
+  readonly allowed: readonly string[];
+}
+
+const idleMs = 30_000;
+
+/** Few clients use DNS over TCP, so most of the process's open files are left to the other ports. */
+const maxConnections = 512;
+
+/** UDP queries wait in this buffer of the kernel while the event loop is busy. */
+const receiveBufferBytes = 1024 * 1024;
+
+/** How long a query waits for a member that is not ready. After SERVFAIL a client asks the next member at once, and not after seconds. */
+const waitMs = 100;
+
+const lengthBytes = 2;
+
+/** DNS over UDP and TCP (docs/dns.md). It has no tokens, so the network of a client decides whether it may read. */
+export class DnsServer {
+  readonly #pipeline: Pipeline;
+  readonly #cluster: DnsCluster;
+  readonly #isAllowed: (address: string) => boolean;
+  readonly #tcp: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void this.#serveTcp(socket));
+  readonly #connections = new Set<Socket>();
+  #udp: UdpSocket | null = null;
+  /** The pipeline needs a socket for each call. This one stands in for all UDP queries. */
+  readonly #unconnected = new Socket();
+
+  constructor(options: DnsOptions) {
+    const connections = Math.min(
+      maxConnections,
+      Math.ceil((options.limits?.connections ?? Number.POSITIVE_INFINITY) / 8),
+    );
+    this.#pipeline = new Pipeline({ ...options, anonymous: 'read', tls: undefined, limits: { connections } }, 'DNS');
+    this.#pipeline.watch(this.#tcp);
+    this.#cluster = dnsClusterOf(options.compat, options.memberAddresses);
+    this.#isAllowed = options.allowed.length > 0 ? inNetworks(options.allowed) : () => true;
+  }
+
+  /** @returns the port. @throws if it cannot be used */
+  async listen(host: string, wanted: number): Promise<number> {
+    await once(this.#tcp.listen(wanted, host), 'listening');
+    const { address, port } = this.#tcp.address() as AddressInfo;
+    const family = isIPv6(address) ? 6 : 4;
+    // Without `lookup`, Node.js would resolve the address of each client, which delays the response by a tick.
+    const udp = createSocket({
+      type: `udp${family}`,
+      recvBufferSize: receiveBufferBytes,
+      lookup: (to, _, found) => found(null, to, family),
+    });
+    this.#udp = udp;
+    udp.on('message', (packet, from) =>
+      this.#serve(packet, this.#unconnected, from.address, (response) => {
+        if (response && from.port > 0 && this.#udp) udp.send(response, from.port, from.address);
+      }),
+    );
+    const listening = once(udp, 'listening');
+    udp.bind(port, address);
+    await listening;
+    udp.on('error', (error) => this.#pipeline.services.logger.debug({ err: error }, 'a DNS packet was lost'));
+    return port;
+  }
+
+  /** Serves one query at a time, so that a client that does not read its responses cannot fill the memory. */
+  async #serveTcp(socket: Socket): Promise<void> {
+    this.#connections.add(socket);
+    socket.on('error', () => {}).on('close', () => this.#connections.delete(socket));
+    socket.setTimeout(idleMs, () => socket.destroy());
+    const held = this.#pipeline.budget.held.of(socket);
+    const address = socket.remoteAddress ?? '';
+    let unread: Buffer = Buffer.alloc(0);
+    try {
+      for await (const bytes of socket) {
+        unread = Buffer.concat([unread, bytes]);
+        while (unread.length >= lengthBytes) {
+          const end = lengthBytes + unread.readUInt16BE();
+          if (end > lengthBytes + maxQueryBytes) return;
+          if (unread.length < end) break;
+          const query = unread.subarray(lengthBytes, end);
+          unread = unread.subarray(end);
+          const response = await new Promise<Buffer | null>((send) => this.#serve(query, socket, address, send));
+          if (!response) return;
+          const message = Buffer.concat([Buffer.of(response.length >> 8, response.length & 0xff), response]);
+          held.set(message.length + unread.length);
+          await new Promise((written) => socket.write(message, written));
+          if (!processScheduler.hasTime()) await processScheduler.turn('request', clientOf(address));
+        }
+        held.set(0);
+      }
+    } catch {
+      // The client is gone.
+    } finally {
+      held.set(0);
+    }
+  }
+
+  /** @param send is called exactly once, with `null` if the packet gets no response */
+  #serve(packet: Buffer, socket: Socket, address: string, send: (response: Buffer | null) => void): void {
+    const query = readQuery(packet, socket !== this.#unconnected);
+    if (!query) {
+      send(null);
+      return;
+    }
+    const arrival = {
+      socket,
+      client: clientOf(address),
+      requestId: '',
+      arrivedMs: performance.now(),
+      deadlineMs: Date.now() + waitMs,
+      headBytes: packet.length,
+      header: noHeader,
+    };
+    const call = new Call(this.#pipeline, arrival);
+    const end = (response: Response) => {
+      send(encodeResponse(query, response));
+      call.close({ endpoint: 'dns', method: '', status: responseCodes[response.code] });
+    };
+    const fail = (thrown: unknown) => {
+      call.explain(thrown);
+      end({ code: 'SERVFAIL' });
+    };
+    try {
+      call.admit(operations.listing);
+    } catch (thrown) {
+      fail(thrown);
+      return;
+    }
+    call.begin(
+      () => andThen(this.#isAllowed(address) ? respond(query, call, this.#cluster) : { code: 'REFUSED' as const }, end),
+      fail,
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#pipeline.close();
+    this.#udp?.close();
+    this.#udp = null;
+    for (const socket of this.#connections) socket.destroy();
+    await new Promise((closed) => this.#tcp.close(closed));
+  }
+}
+
+function noHeader(): undefined {
+  return undefined;
+}

@@ -1,0 +1,196 @@
+import { isIP } from 'node:net';
+import { isLoopback } from '../../../shared/base/loopback.ts';
+import { plainAddress } from '../../../shared/base/networks.ts';
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { hostInRegion, parseHost, type ServiceName } from '../../../shared/listeners/dns-names.ts';
+import { hasNoAddress } from '../../../shared/model/consul/meta.ts';
+import { nodeOf, type ShownService, shownService } from '../../../shared/model/consul/shown-service.ts';
+import { type Endpoint, endpointsOf } from '../../../shared/model/endpoints.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { defaultWeight, maxWeight } from '../../../shared/model/maintenance.ts';
+import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
+import { nearestInstances } from '../../../shared/model/regions/nearest.ts';
+import {
+  electionsAmong,
+  hasLeaderLabel,
+  type Matcher,
+  matcherOf,
+  selectorOfName,
+} from '../../../shared/model/selector/selector.ts';
+import { type Choice, choiceOf, conditionOf, never, traffic } from '../../../shared/model/traffic.ts';
+
+/** Where a name sends its clients. */
+export interface DnsTarget extends Endpoint {
+  /** The scale is that of an instance's weight, but the value can be 0 or above `maxWeight`. */
+  readonly weight: number;
+  /** The name of the node, if it has a host agent and `host` is its address. */
+  readonly node?: string | undefined;
+  /** Consul's tagged addresses of the service, such as `lan_ipv6`. */
+  readonly tagged?: Readonly<Record<string, { readonly Address: string }>> | undefined;
+}
+
+const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
+
+/**
+ * Finds the instances that match a name and get traffic, which the table in `shared/model/traffic.ts` decides.
+ * @returns `null` if the name does not exist, and an empty list if it is only the end of a longer name
+ */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+export function* findingTargets(
+  all: readonly Instance[],
+  name: ServiceName,
+  datacenter: string,
+  defaultEnvironment?: Environment,
+): Sliced<readonly DnsTarget[] | null> {
+  const elections = electionsAmong(all);
+  const matcherFor = ({ conditions }: ServiceName) =>
+    matcherOf(selectorOfName(conditions), { elections, instances: all, defaultEnvironment });
+  const isSelected = matcherFor(name);
+  // With a default environment, a name can be empty although it has instances after the label of another environment.
+  const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections, instances: all });
+  const instances = name.datacenter === nearestDatacenter ? yield* findingNearest(all, name, isSelected) : all;
+  const found = new Map<string, DnsTarget>();
+  let best = never;
+  let hasLongerName = false;
+  for (const instance of instances) {
+    if (slice.isOver(longStep)) yield;
+    const choice = choiceFor(instance, name);
+    const shown = choice === never || choice > best ? null : shownService(instance);
+    if (!shown) continue;
+    const endpoint = isSelected(instance) && endpointFor(instance, shown, name);
+    hasLongerName ||=
+      !endpoint &&
+      (endsNameOf(instance, shown, name) ||
+        (!!defaultEnvironment && isSelectedAnywhere(instance) && !!endpointFor(instance, shown, name)));
+    const given = endpoint && hostFor(instance, endpoint);
+    if (!endpoint || !given) continue;
+    const alias = isIP(given) === 0 ? parseHost(given, datacenter) : null;
+    // An alias to a name of the instance itself would be a loop. Consul returns the address of the node then.
+    const isOwnName =
+      alias?.kind === 'service' &&
+      isInRegionOf(alias, instance) &&
+      matcherFor(alias)(instance) &&
+      !!endpointFor(instance, shown, alias);
+    const host = (isOwnName && machineOf(instance)) || given;
+    if (choice < best) found.clear();
+    best = choice;
+    found.set(`${host} ${endpoint.port}`, {
+      host,
+      port: endpoint.port,
+      weight: weightOf(instance),
+      node: nodeAt(instance, host),
+      tagged: shown.others.TaggedAddresses as DnsTarget['tagged'],
+    });
+  }
+  return found.size > 0 || hasLongerName ? [...found.values()] : null;
+}
+
+/**
+ * Returns the instances of the nearest region that has a target for the name. The type of the query plays no part:
+ * otherwise, a client that asks for both IP versions would get the IPv6 addresses of a far region.
+ */
+function* findingNearest(
+  instances: readonly Instance[],
+  name: ServiceName,
+  isSelected: Matcher,
+): Sliced<readonly Instance[]> {
+  // Each region elects its own leader, so this label never fails over, even where `leader` is an ordinary tag.
+  if (hasLeaderLabel(name.conditions)) return instances.filter(({ registration }) => !registration.datacenter);
+  const fitting: Instance[] = [];
+  for (const instance of instances) {
+    if (slice.isOver(longStep)) yield;
+    const shown = choiceFor(instance, name) === never || !isSelected(instance) ? null : shownService(instance);
+    const endpoint = shown && endpointFor(instance, shown, name);
+    if (endpoint && hostFor(instance, endpoint)) fitting.push(instance);
+  }
+  // Without a target, the name can still be the end of a longer name in any region.
+  return fitting.length > 0 ? nearestInstances(fitting) : instances;
+}
+
+function choiceFor(instance: Instance, { onlyPassing }: ServiceName): Choice {
+  return choiceOf(conditionOf(instance), onlyPassing ? 'consul' : 'dns');
+}
+
+/** Returns the host of a target for a type of record. A tagged address supplies the IP version that the host lacks. */
+export function hostForType({ host, tagged }: DnsTarget, type: string): string {
+  if (!tagged || (type !== 'A' && type !== 'AAAA')) return host;
+  const version = type === 'A' ? 4 : 6;
+  const other = hostOf(tagged[`lan_ipv${version}`]?.Address ?? '');
+  return other && isIP(other) === version && isIP(host) !== version ? other : host;
+}
+
+function isInRegionOf({ datacenter }: ServiceName, { registration }: Instance): boolean {
+  return datacenter === registration.datacenter || (datacenter !== undefined && !isPeerRegion(datacenter));
+}
+
+function hostFor({ registration: { datacenter } }: Instance, { host }: Endpoint): string | null {
+  return hostOf(datacenter === undefined ? host : hostInRegion(host.toLowerCase(), datacenter));
+}
+
+/** An IP address or a name in the form that a record needs; `null` for a name that DNS cannot hold. */
+export function hostOf(text: string): string | null {
+  const host = plainAddress(text.toLowerCase().replace(/^\[(.*)\]$/, '$1'));
+  if (isIP(host) !== 0) return host;
+  if (isLoopback(host)) return '127.0.0.1';
+  return validName.test(host) ? host : null;
+}
+
+/** The address of an external service's node, or else the address from which the instance was registered, if that is stored. */
+function machineOf({ registration: { compat, origin } }: Instance): string | undefined {
+  if (compat?.consul.others.Node) return hostOf(nodeOf(compat.consul).address) ?? undefined;
+  const agent = compat?.consul.agent;
+  // For a registration from loopback, the agent is the name of a member.
+  if (agent) return isIP(agent) === 0 ? '127.0.0.1' : agent;
+  return origin && isIP(origin.address) !== 0 ? origin.address : undefined;
+}
+
+function nodeAt({ registration: { compat } }: Instance, host: string): string | undefined {
+  const node = compat?.consul.hosted && nodeOf(compat.consul);
+  return node && hostOf(node.address) === host ? node.name : undefined;
+}
+
+function weightOf(instance: Instance): number {
+  const stored = instance.maintenance?.weight ?? defaultWeight;
+  const weights = instance.registration.compat?.consul.weights;
+  if (!weights) return stored;
+  // A sync from Consul, whose instances name their node, reports the weight for warnings. It must not be scaled again.
+  const { reported, compat } = instance.registration;
+  if (reported?.warning && compat?.consul.others.Node && stored === Math.max(1, weights.warning * defaultWeight))
+    return stored;
+  // The stored weight is capped at `maxWeight`. If it differs from the registered one otherwise, an operator has set it.
+  const registered = weights.passing * defaultWeight;
+  const passing = stored === Math.min(registered, maxWeight) ? registered : stored;
+  // While a check warns, Consul's `Weights.Warning` applies instead of `Weights.Passing`. It can be 0.
+  const hasWarning = traffic[conditionOf(instance).health].consul === 'warning';
+  return hasWarning ? (passing * weights.warning) / weights.passing : passing;
+}
+
+function endpointFor(
+  { registration }: Instance,
+  shown: ShownService,
+  { service, interface: type, id }: ServiceName,
+): Endpoint | undefined {
+  if (isNodeInstance(registration)) return undefined;
+  if (hasNoAddress(shown.meta)) return undefined;
+  // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
+  if (shown.name.toLowerCase() !== service) return undefined;
+  if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;
+  if (type === undefined) return { host: shown.address, port: shown.port };
+  // A port that is named `grpc` must win over the interface `gRPC`, which has the default port.
+  const ports = shown.others.Ports as readonly { readonly Name: string; readonly Port: number }[] | undefined;
+  const named = ports?.find(({ Name }) => Name.toLowerCase() === type);
+  if (named && named.Port > 0 && named.Port <= 65_535) return { host: shown.address, port: named.Port };
+  const endpoints = endpointsOf(registration.interfaces);
+  const ofType = (wanted: string) => endpoints.find((each) => each.type.toLowerCase() === wanted);
+  return ofType(type) ?? (type === 'http' ? ofType('rest') : undefined);
+}
+
+/** Whether a name of the instance ends with this name: `2.web.service` for the tag `v1.2`, or the tail of a split id. */
+function endsNameOf({ registration }: Instance, shown: ShownService, name: ServiceName): boolean {
+  if (shown.name.toLowerCase() !== name.service || name.interface !== undefined) return false;
+  if (name.id !== undefined) return name.conditions === undefined && registration.id.toLowerCase().endsWith(name.id);
+  return name.conditions !== undefined && shown.tags.some((tag) => tag.toLowerCase().endsWith(`.${name.conditions}`));
+}

@@ -1,0 +1,39 @@
+import { hash } from 'node:crypto';
+import { checksum } from '../../../consensus/log-encoding/checksum.ts';
+
+/*
+ * An ETag is compared only with other ETags of the same URL (RFC 9110, 8.8), so a short checksum of the query is enough.
+ * The checksum only protects a client that mixes up the ETags of different URLs.
+ */
+
+/**
+ * Returns the ETag of a response: its revision and a checksum of the query. The tag is weak (RFC 9110, 8.8.1), because
+ * a heartbeat can change `last_heartbeat` without a new revision. All members compute the same tag, so a client can
+ * revalidate at any member.
+ * @param ofCaller tells apart the callers that get different results for the same query
+ */
+export function entityTag(revision: number, question: readonly unknown[] | number, ofCaller = 0): string {
+  return `W/"${revision}-${(typeof question === 'number' ? question : checksumOfQuestion(question)) + ofCaller}"`;
+}
+
+export function checksumOfQuestion(question: readonly unknown[]): number {
+  return checksum(JSON.stringify(question));
+}
+
+/**
+ * Returns the ETag of a file or text. The tag is weak, because the content is sent both with and without compression.
+ */
+export function contentTag(content: string | Buffer): string {
+  return `W/"${hash('sha256', content, 'base64url').slice(0, 16)}"`;
+}
+
+/** Whether `If-None-Match` names the tag, by weak comparison (RFC 9110, 13.1.2). */
+export function namesTag(ifNoneMatch: string | undefined, tag: string): boolean {
+  if (ifNoneMatch === undefined) return false;
+  if (ifNoneMatch.trim() === '*') return true;
+  return ifNoneMatch.split(',').some((candidate) => opaque(candidate.trim()) === opaque(tag));
+}
+
+function opaque(tag: string): string {
+  return tag.startsWith('W/') ? tag.slice(2) : tag;
+}

@@ -1,0 +1,124 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Eventually } from '../../../shared/base/eventually.ts';
+import type { HostCheck } from '../../../shared/listeners/host-check.ts';
+import type { RegistryError } from '../../../shared/model/errors.ts';
+import type { Call } from '../call.ts';
+import type { ApiEndpoint } from '../rest/contract/endpoint.ts';
+
+/** The parts of a request that routes use. Fastify and the fast path both provide them. */
+export interface RestRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly query: unknown;
+  readonly params: unknown;
+  readonly body: unknown;
+  readonly call: Call;
+}
+
+/** The methods of a response that routes use. Header names must be in lower case. */
+export interface RestReply {
+  status(status: number): RestReply;
+  header(name: string, value: string | number): RestReply;
+  getHeader(name: string): unknown;
+  removeHeader(name: string): RestReply;
+  type(contentType: string): RestReply;
+  /** Strings, buffers and streams are sent as they are, and other values as JSON. */
+  send(body?: unknown): RestReply;
+}
+
+/** Translates between the requests of an endpoint and its operation. */
+export interface ServedRoute {
+  readonly endpoint: EndpointSpec;
+  readonly bodyBytes?: number;
+  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. The fast path leaves such a body to Fastify. */
+  readonly hasRawBody?: boolean;
+  /** If true, no page of another website may call the route, not even to read. */
+  readonly refusesWebPages?: boolean;
+  /** The headers that every response of the route has, including its errors. */
+  readonly responseHeaders?: readonly (readonly [name: string, value: string])[];
+  /** This hook runs before the request is admitted. The fast path does not call it. */
+  readonly prepare?: (request: RestRequest, reply: RestReply) => void;
+  /** Replaces Manifest's error format, for a route of another API such as Consul's. */
+  readonly sendError?: (error: RegistryError, requestId: string, reply: RestReply) => RestReply;
+  handle(request: RestRequest, reply: RestReply): Eventually<void>;
+}
+
+/** The properties of an endpoint that the server needs. A path that ends with `*` matches any remainder. */
+export interface EndpointSpec extends Pick<ApiEndpoint, 'operation' | 'isFrequent' | 'method' | 'path' | 'prefixes'> {
+  readonly query?: readonly string[];
+}
+
+/** A route that the OpenAPI document describes. */
+export interface Route extends ServedRoute {
+  readonly endpoint: ApiEndpoint;
+}
+
+export function route(endpoint: ApiEndpoint, handle: Route['handle']): Route {
+  return { endpoint, handle };
+}
+
+/**
+ * Sets the route's own response headers, and refuses a web page that may not call the route.
+ * @throws RegistryError `forbidden`
+ */
+export function protect(route: ServedRoute, { headers }: RestRequest, reply: RestReply, hosts: HostCheck): void {
+  if (route.responseHeaders) for (const [name, value] of route.responseHeaders) reply.header(name, value);
+  if (route.refusesWebPages) hosts.refuseWebPages(headers);
+}
+
+/** Returns all paths under which a route is served, with parameters written as `:name`. */
+export function pathsOf({ endpoint: { path, prefixes } }: ServedRoute): string[] {
+  return prefixes.map((prefix) => prefix + path.replace(/\{(\w+)\}/g, ':$1'));
+}
+
+export interface RoutePath {
+  readonly route: ServedRoute;
+  /** The path pattern, as `pathsOf` returns it. */
+  readonly path: string;
+  readonly segments: readonly string[];
+}
+
+export class RouteTable {
+  /**
+   * The paths, indexed by their number of segments. As in Fastify, a fixed segment takes precedence over a parameter.
+   */
+  readonly #paths: RoutePath[][] = [];
+  readonly #frequentWildcards: readonly RoutePath[];
+
+  constructor(routes: readonly ServedRoute[]) {
+    const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
+    this.#frequentWildcards = paths.filter(({ route, path }) => route.endpoint.isFrequent && path.endsWith('/*'));
+    const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
+    for (const each of paths.sort((a, b) => Number(orderOf(a)) - Number(orderOf(b)))) {
+      this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
+    }
+  }
+
+  find(method: string, segments: readonly string[]): RoutePath | undefined {
+    return this.#paths[segments.length]?.find(
+      (each) => each.route.endpoint.method === method && matchSegments(each.segments, segments),
+    );
+  }
+
+  /** Finds a frequent route whose path ends with `*`. No other route may have a path below such a route. */
+  findByPrefix(method: string, path: string): RoutePath | undefined {
+    return this.#frequentWildcards.find(
+      (each) => each.route.endpoint.method === method && path.startsWith(each.path.slice(0, -1)),
+    );
+  }
+
+  /**
+   * Returns the HTTP methods that a path supports, or an empty list if no route matches.
+   * @param path the path without its query string
+   */
+  allowed(path: string): string[] {
+    const segments = path.replace(/(.)\/$/, '$1').split('/');
+    const methods = ['DELETE', 'GET', 'HEAD', 'PATCH', 'POST', 'PUT'];
+    return methods.filter((method) => this.find(method === 'HEAD' ? 'GET' : method, segments));
+  }
+}
+
+function matchSegments(pattern: readonly string[], segments: readonly string[]): boolean {
+  return pattern.every((part, i) => (part.startsWith(':') ? segments[i] !== '' : part === segments[i]));
+}

@@ -1,0 +1,73 @@
+import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
+import type { Consistency } from '../../../shared/model/service.ts';
+import { servingOf } from '../../../shared/model/verdict.ts';
+import { operations } from '../operations.ts';
+import { ownersOf, unlessUnavailable } from './lookups.ts';
+import type { McpReader } from './reader.ts';
+import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
+import { verdictBeside } from './verdicts.ts';
+
+const maxNoteCharacters = 600;
+
+/** Long outputs of checks must not push out a release or a dependency. The tool `why` has all facts. */
+const maxFactsOfKind = 2;
+
+/**
+ * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
+ * @param consistency `stale` lets a member without a leader report what it knew last
+ */
+export async function readProblems(reader: McpReader, consistency: Consistency): Promise<ToolOutput> {
+  const { value } = await reader.run(operations.overview, undefined, { consistency });
+  const problems = value.problems.slice(0, maxItems);
+  const names = problems.map(({ service }) => service);
+  const isStale = consistency === 'stale';
+  const owners = isStale ? undefined : await unlessUnavailable(ownersOf(reader, names));
+  const omitted = value.problems_total - problems.length;
+  const regions = value.failed_regions.map((each) => ({ ...each, region: cutName(each.region) }));
+  const hints = [
+    isStale && 'The registry is not healthy, so the problems can be out of date.',
+    problems.length > 0 && 'Call why for the cause of a problem.',
+    omitted > 0 && 'list_services names all services with a problem.',
+  ].filter(Boolean);
+  return {
+    problems: problems.map((problem) => problemOf(problem, owners?.get(problem.service))),
+    ...(omitted > 0 && { problems_omitted: omitted }),
+    ...(regions.length > 0 && { failed_regions: regions }),
+    ...(value.node_problems && { node_problems: value.node_problems }),
+    ...(value.drained_nodes && { drained_nodes: value.drained_nodes }),
+    ...(value.vanished_services && {
+      vanished_services: value.vanished_services.map(({ text }) => cut(text, maxNoteCharacters)),
+    }),
+    ...(value.service_notes && { service_notes: value.service_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
+    ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
+    ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
+    ...(hints.length > 0 && { hint: hints.join(' ') }),
+  };
+}
+
+function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
+  const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
+  const omitted = dependents_total - dependents.length;
+  const advice = problem.facts?.find(({ kind }) => kind === 'advice')?.text;
+  // The silences have a field of their own, and `verdictBeside` has the failing calls.
+  const facts = distinctFacts(problem.facts ?? []).filter(({ kind }) => !['advice', 'silence', 'calls'].includes(kind));
+  return {
+    service,
+    kind,
+    ...verdictBeside(kind, problem.verdict),
+    ...(facts.length > 0 && {
+      facts: facts
+        .filter((fact, at) => facts.slice(0, at).filter(({ kind }) => kind === fact.kind).length < maxFactsOfKind)
+        .map(({ text }) => cut(text, maxNoteCharacters))
+        .join(' '),
+    }),
+    since: since ?? undefined,
+    owner: cutName(owner),
+    instances,
+    instances_up: problem.verdict ? servingOf(problem.verdict) : instances_up,
+    dependents,
+    ...(omitted > 0 && { dependents_omitted: omitted }),
+    ...(advice && { advice_for_operator: advice }),
+  };
+}

@@ -1,0 +1,60 @@
+/** This file tells an agent about the copies of other regions (docs/regions.md). */
+
+import type { Eventually } from '../../../shared/base/eventually.ts';
+import { RegistryError } from '../../../shared/model/errors.ts';
+import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import type { InstanceFilter, ReadResponse } from '../../../shared/model/service.ts';
+import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { operations } from '../operations.ts';
+import type { McpReader } from './reader.ts';
+import { listOf, maxItems, type ToolOutput } from './results.ts';
+
+export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>): ToolOutput {
+  return copy_age === undefined ? {} : { copy_age_seconds: Math.round(copy_age) };
+}
+
+/**
+ * Names the other regions in which a matching instance of a service is up, the nearest region first.
+ * @returns `undefined` if there is no such region, or if the lookup already covered all regions
+ */
+export async function otherRegions(
+  reader: McpReader,
+  name: string,
+  asked: InstanceFilter,
+): Promise<ToolOutput | undefined> {
+  if (datacenterOf(asked) === allDatacenters) return undefined;
+  const filter = { ...asked, datacenter: allDatacenters } as const;
+  const copies = (await orNone(() => reader.run(operations.instances, { name, filter }))).filter(isTakenAsUp);
+  const counts = new Map<string, number>();
+  for (const { datacenter = localDatacenter } of copies.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0))) {
+    counts.set(datacenter, (counts.get(datacenter) ?? 0) + 1);
+  }
+  const [nearest] = counts.keys();
+  if (nearest === undefined) return undefined;
+  return {
+    ...listOf('other_regions', [...counts], ([datacenter, instances_up]) => ({ datacenter, instances_up })),
+    region_hint: `The service is up in another region. To use it there, repeat the call with datacenter ${nearest}.`,
+  };
+}
+
+/** Tells an agent where else to look, because the search by task covers only the local region. */
+export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput | undefined> {
+  const nearestFirst = (await orNone(() => reader.run(operations.sources, undefined, { consistency: 'stale' })))
+    .filter(({ remote, instances }) => remote && instances > 0)
+    .sort((one, other) => (one.distance ?? 0) - (other.distance ?? 0));
+  if (nearestFirst.length === 0) return undefined;
+  const names = nearestFirst.slice(0, maxItems).map(({ name }) => name);
+  return {
+    region_hint: `Only this region was searched. If no result fits, call list_services with datacenter ${names.join(' or ')}.`,
+  };
+}
+
+/** The read only adds to a result, so it may fail: the registry can be busy, or run a release without sources or regions. */
+async function orNone<T>(read: () => Eventually<ReadResponse<readonly T[]>>): Promise<readonly T[]> {
+  try {
+    return (await read()).value;
+  } catch (error) {
+    if (error instanceof RegistryError) return [];
+    throw error;
+  }
+}

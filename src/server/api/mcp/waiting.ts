@@ -1,0 +1,78 @@
+import semver from 'semver';
+import { meantByName } from '../../../shared/model/consul/spellings.ts';
+import { isFurther } from '../../../shared/model/environment-names.ts';
+import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { allDatacenters, nearestDatacenter, regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
+import { nearestRecords } from '../../../shared/model/regions/nearest.ts';
+import { isInEnvironment } from '../../../shared/model/selector/selector.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
+import { chosenRecords, isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { isPreRelease } from '../../../shared/search/rank.ts';
+import { operations } from '../operations.ts';
+import { stopping } from '../stopping.ts';
+import { similarService } from './lookups.ts';
+import type { McpReader } from './reader.ts';
+import { copyAgeOf, otherRegions } from './regions.ts';
+import { instanceOf, type ToolOutput, versionsOf } from './results.ts';
+
+type Wanted = Pick<InstanceFilter, 'version' | 'environment' | 'datacenter'>;
+
+/** Returns the result of `wait_for`: an instance as soon as one is up, or what is registered when the time is over. */
+export async function waitFor(reader: McpReader, name: string, wanted: Wanted, timeoutMs: number): Promise<ToolOutput> {
+  const chosen = await instanceThatIsUp(reader, name, wanted, timeoutMs);
+  // The counts must describe the region that `nearest` has chosen with the filters of the wait.
+  const isChosenRegion = chosen && wanted.datacenter === nearestDatacenter;
+  const datacenter = isChosenRegion ? chosen.datacenter : wanted.datacenter;
+  const filter = { ...(datacenter && { datacenter }), ...including(wanted.environment) };
+  const found = await reader.run(operations.instances, { name, filter });
+  const { value: all } = found;
+  const present = all.filter(({ metadata }) => isInEnvironment(metadata, wanted.environment));
+  const counts = { ...versionsOf(present), ...copyAgeOf(found) };
+  if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...counts };
+  const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };
+  if (all.length > 0) return { ...waiting, hint: hintFor(present, wanted) };
+  return {
+    ...waiting,
+    similar_service: await similarService(reader, name),
+    hint: `No instance of this service is registered${regionsPhraseOf(wanted)}. Check the name, or call wait_for again if the service is starting.`,
+  };
+}
+
+/** Members of earlier releases refuse this filter, so it is sent only where it has an effect. */
+function including(environment: string | undefined): InstanceFilter {
+  return isFurther(environment) ? { include_environment: environment } : {};
+}
+
+async function instanceThatIsUp(
+  reader: McpReader,
+  name: string,
+  wanted: Wanted,
+  timeoutMs: number,
+): Promise<InstanceRecord | undefined> {
+  // No filter selects the instances that are up or presumed, so this function chooses the nearest region among them.
+  const isNearest = wanted.datacenter === nearestDatacenter;
+  const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
+  const untilMs = performance.now() + timeoutMs;
+  for (let found = await reader.run(operations.instances, query); ; ) {
+    const running = meantByName(found.value).filter(isTakenAsUp);
+    const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
+    const waitMs = Math.floor(untilMs - performance.now());
+    if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
+    if (reader.signal.aborted) throw stopping();
+    found = await reader.run(operations.instances, query, { longPoll: { after: found.revision, waitMs } });
+  }
+}
+
+/** @param present the instances in the wanted environment, of all versions */
+function hintFor(present: readonly InstanceRecord[], { version: range }: Wanted): string {
+  if (present.length === 0) return 'The service has instances, but none in this environment. See get_service.';
+  const isExcluded = ({ version }: InstanceRecord) =>
+    range !== undefined &&
+    isPreRelease(version) &&
+    !semver.satisfies(version, range) &&
+    semver.satisfies(version.replace(/-.*/, ''), range);
+  if (present.some(isExcluded)) {
+    return 'No such instance is up yet. A pre-release is registered, but a range excludes pre-releases. To accept it, pass its exact version from versions.';
+  }
+  return 'No such instance is up yet. Call wait_for again, or get_service to see why.';
+}

@@ -1,0 +1,186 @@
+import { z } from 'zod';
+import type { InvitationList, InvitationRecord } from '../../../../shared/model/access/invitations.ts';
+import type { Finding } from '../../../../shared/model/advice/findings.ts';
+import { findingCodes } from '../../../../shared/model/advice/sentences.ts';
+import { byFigure, type FigureHistory, type MemberFigures } from '../../../../shared/model/figures.ts';
+import { memberRoles } from '../../../../shared/model/member-role.ts';
+import type { WatcherRecord } from '../../../../shared/model/overview.ts';
+import type { ClusterStatus, HealthReport, MemberStatus } from '../../../../shared/model/service.ts';
+import type { Invitation } from '../../api-options.ts';
+import { invitationRequest } from '../../operator-requests.ts';
+import { count, fieldsOf, timestamp } from './fields.ts';
+
+const findings = z
+  .array(
+    fieldsOf<Finding>()({
+      code: z
+        .string()
+        .describe(
+          `Stays the same across releases, and later releases add codes: ${findingCodes.toSorted().join(', ')}.`,
+        ),
+      members: z.array(z.string()).describe('The members that the finding is about.'),
+      message: z.string().describe('What is wrong, and what the operator should do about it.'),
+    }),
+  )
+  .optional();
+
+const healthReport = fieldsOf<HealthReport>()({
+  status: z.enum(['healthy', 'unhealthy']),
+  reason: z.string().optional().describe('Why the member is unhealthy, or what the operator should do.'),
+  findings: findings.describe('The problems behind reason in structured form, with the most urgent first.'),
+  version: z.string().describe('Version of the server.'),
+  uptime_seconds: count,
+  services_registered: count,
+  services_healthy: count,
+  services_unhealthy: count,
+  services_unknown: count,
+  storage_backend: z.string(),
+  storage_healthy: z.boolean(),
+  node: z.string().describe('The member that sent this response.'),
+  leader: z.string().nullable(),
+  term: count,
+}).describe('Health of a member. The services_ fields count instances.');
+
+const measured = z.number().min(0).nullable();
+const load = {
+  heartbeats_per_second: measured,
+  writes_per_second: measured.describe('Registrations, updates and deregistrations through this member.'),
+  commit_ms: measured.describe('Time until a write through this member was committed and applied.'),
+  sync_ms: measured.describe('Time to write to the log on disk.'),
+  event_loop_delay_ms: measured.describe('How long work that was due had to wait because the process was busy.'),
+  watchers: measured.describe('Open watches and long polls.'),
+  memory_bytes: measured.describe('Memory of the process.'),
+  log_entries: measured.describe('Entries in the log on disk.'),
+};
+
+const figures = fieldsOf<MemberFigures>()({
+  ...load,
+  snapshot_at: timestamp.nullable().describe('Time of the last change in the snapshot. null without a snapshot.'),
+  snapshot_bytes: count,
+  snapshot_index: count.describe('Index of the last log entry in the snapshot.'),
+}).describe(
+  'Load and snapshot of a member. Rates and times cover the last 5 seconds, heartbeats the last 10. Times are the 99th percentile. A value is null if there was nothing to measure.',
+);
+
+const member = fieldsOf<MemberStatus>()({
+  id: z.string(),
+  role: z
+    .string()
+    .describe(
+      'leader, follower, pre-candidate or candidate; waiting: runs, but takes part in no cluster yet; unreachable.',
+    ),
+  reachable: z.boolean(),
+  last_contact_ms: count
+    .nullable()
+    .describe(
+      'Time since the responding member last received a report from this member. null for the responding member itself, and if no report has arrived.',
+    ),
+  voter: z.boolean().describe('Whether the member currently has a vote.'),
+  member_role: z.string().describe('voter; standby: replaces a lost voter; replica: never votes.'),
+  replaces: z.string().describe('The member that this member is waiting to replace. Empty if there is none.'),
+  drained: z.boolean().describe('Whether an operator has drained the member, and may stop it soon.'),
+  term: count,
+  commit_index: count,
+  applied_index: count,
+  lag: count.nullable().describe('Number of log entries behind the leader.'),
+  version: z.string(),
+  uptime_seconds: count,
+  rest_address: z.string(),
+  grpc_address: z.string(),
+  figures: figures.nullable().describe('null if unknown.'),
+});
+
+/** Schemas of responses about the members, by their names in the OpenAPI document. */
+export const clusterSchemas = {
+  HealthReport: healthReport,
+  UnhealthyReport: healthReport
+    .partial()
+    .required({ status: true, reason: true })
+    .describe('A gateway that cannot reach a member returns only status and reason.'),
+  Readiness: z.object({ status: z.enum(['alive', 'ready', 'not ready']), reason: z.string().optional() }),
+  ClusterStatus: fieldsOf<ClusterStatus>()({
+    at: timestamp.describe(
+      'Time of this response, by the clock of the leader. Without a leader, by that of the member that responds.',
+    ),
+    cluster_id: z.string().describe('The configured id of the cluster.'),
+    cluster_identity: z
+      .string()
+      .nullable()
+      .describe('Random identity of the cluster, equal on all members. null before the cluster is founded.'),
+    datacenter: z.string().optional().describe('The name of this cluster among the regions.'),
+    advice: z
+      .string()
+      .nullable()
+      .describe(
+        'What is wrong and what the operator should do about it, as in the health report. null if nothing is wrong.',
+      ),
+    findings: findings.describe('The problems behind the advice in structured form, with the most urgent first.'),
+    node: z.string().describe('The member that sent this response.'),
+    leader: z.string().nullable(),
+    leader_since: timestamp.nullable().describe('Time of the election. null if unknown.'),
+    term: count,
+    failures_tolerated: count.describe(
+      'How many more voters can fail while the others still have a majority. Voters that are far behind do not count.',
+    ),
+    feature_level: count.describe(
+      'The feature level of the cluster. It rises when all members support a higher level. A release that does not support this level cannot join the cluster.',
+    ),
+    members: z.array(member),
+    state: z.object({
+      applied_index: count,
+      revision: count,
+      hash: z.string().nullable().describe('SHA-256 of the state. Equal on all members with the same applied index.'),
+    }),
+  }),
+  InvitationRequest: invitationRequest,
+  Invitations: fieldsOf<InvitationList>()({
+    member: z.string().describe('The member that issued these invitations.'),
+    invitations: z
+      .array(
+        fieldsOf<InvitationRecord>()({
+          id: z.string().describe('Names the invitation. It is not secret.'),
+          node: z.string().describe('The name that is reserved for the new member.'),
+          role: z.enum(memberRoles).describe('The role of the new member.'),
+          replaces: z.string().optional().describe('The member that the new member replaces.'),
+          created_by: z.string().describe('The token or the person that created the invitation.'),
+          expires_at: timestamp,
+        }),
+      )
+      .describe('The oldest invitation comes first.'),
+  }),
+  Invitation: fieldsOf<Invitation>()({
+    id: z.string().optional().describe('Names the invitation when you list or revoke it. It is not secret.'),
+    token: z.string().describe('Secret. Second argument of chora-manifest join.'),
+    address: z.string().describe('Peer address of the member that issued it. First argument of chora-manifest join.'),
+    node: z.string().describe('The name that is reserved for the new member.'),
+    expires_at: timestamp,
+    secret_file: z
+      .string()
+      .optional()
+      .describe('Where the member has stored the cluster secret, if it has just created one.'),
+  }),
+  Watchers: z.array(
+    fieldsOf<WatcherRecord>()({
+      member: z.string().describe('The member that serves the watch.'),
+      client: z.string().describe('IPv4 address, or the first 64 bits of the IPv6 address.'),
+      since: timestamp.describe('When the watch or this long poll began.'),
+      kind: z.enum(['xds']).optional().describe('Present for a gRPC client that follows the service through xDS.'),
+      agent: z.string().optional().describe('The node id and the gRPC library that an xDS client reports.'),
+    }).describe('A watch, long poll or xDS stream.'),
+  ),
+  FigureHistory: fieldsOf<FigureHistory>()({
+    interval_seconds: z.number(),
+    to: timestamp.describe('The time at which the newest values were measured.'),
+    heartbeats_per_second: z
+      .array(measured)
+      .describe('The sum over all members. A value is null if it is unknown for most members.'),
+    writes_per_second: z
+      .array(measured)
+      .describe('The sum over all members. A value is null if it is unknown for most members.'),
+    members: z
+      .record(z.string(), z.object(byFigure(() => z.array(measured))))
+      .describe(
+        'The figures of each member, named as in ClusterStatus, with the oldest value first. A value is null if it is unknown, or if there was nothing to measure.',
+      ),
+  }),
+} as const;

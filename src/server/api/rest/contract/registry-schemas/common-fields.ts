@@ -1,0 +1,22 @@
+/** The fields that the schemas of several responses have in common. */
+
+import { z } from 'zod';
+import type { ErrorCode } from '../../../../../shared/model/errors.ts';
+import { maxWeight } from '../../../../../shared/model/maintenance.ts';
+import { instanceId, serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
+import { errorTable } from '../../../error-table.ts';
+import { count } from '../fields.ts';
+
+export const status = z.enum(['up', 'unhealthy', 'unknown']).describe('Health of the instance.');
+export const revision = count.describe('Revision of the last change, heartbeats excluded.');
+export const leaseId = count.describe('Fencing token. Each registration gets a higher one.');
+export const name = serviceName.describe('Name of the service.');
+export const id = instanceId.describe('Id of the instance.');
+export const weight = z.int().min(1).max(maxWeight);
+export const version = z.string().describe('A semantic version.');
+export const dependencies = z.array(serviceName);
+export const health = z
+  .enum(['up', 'unhealthy', 'unknown', 'missing'])
+  .describe('up if at least one instance is up. missing if there is no instance.');
+
+export const errorCode = z.enum(Object.keys(errorTable) as [ErrorCode, ...ErrorCode[]]);

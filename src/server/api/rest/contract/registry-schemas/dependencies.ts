@@ -1,0 +1,42 @@
+/** The schemas of the dependencies between services. */
+
+import { z } from 'zod';
+import type { DependencyGraph, RelatedService } from '../../../../../shared/model/dependencies.ts';
+import { serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
+import { count, fieldsOf } from '../fields.ts';
+import { verdict } from '../verdict-schema.ts';
+import { dependencies, health, name } from './common-fields.ts';
+
+const counted = { name, status: health, instances: count, instances_up: count, instances_unhealthy: count };
+
+const related = fieldsOf<RelatedService>()({
+  ...counted,
+  verdict,
+  direct: z.boolean().describe('Whether the dependency is direct.'),
+}).describe('A dependency or dependent.');
+
+const relation = { name, status: health, verdict, transitive: z.boolean() };
+
+export const dependencySchemas = {
+  DependencyGraph: fieldsOf<DependencyGraph>()({
+    services: z.array(z.object({ ...counted, dependencies, verdict }).describe('One service.')),
+    edges: z.array(z.object({ from: serviceName, to: serviceName })),
+    missing: z
+      .array(z.object({ name, required_by: z.array(serviceName), verdict }))
+      .describe('Dependencies without an instance. At most 10000.'),
+    cycles: z
+      .array(dependencies)
+      .describe('Circular dependencies: one cycle for each group of services that depend on each other.'),
+    startup_order: z
+      .array(dependencies)
+      .describe(
+        'Services in levels. Start all services of a level together, after all previous levels. Services in a cycle share a level.',
+      ),
+  }),
+  Dependencies: z.object({
+    ...relation,
+    dependencies: z.array(related),
+    ready: z.boolean().describe('Whether all dependencies serve, here or in a peer region.'),
+  }),
+  Dependents: z.object({ ...relation, dependents: z.array(related) }),
+} as const;

@@ -1,0 +1,79 @@
+/** The schema of a page of the history. */
+
+import { z } from 'zod';
+import type { HistoryPage, PastChange } from '../../../../../shared/model/history.ts';
+import { querySchemas } from '../../../../../shared/model/queries/query-schemas.ts';
+import { causeSchemas } from '../cause-schemas.ts';
+import { count, fieldsOf, timestamp } from '../fields.ts';
+import { instance, watched } from './instances.ts';
+
+export const history = fieldsOf<HistoryPage>()({
+  cluster_events: z
+    .array(causeSchemas.ClusterEvent)
+    .optional()
+    .describe(
+      'The events of the registry itself in the time span of this page, latest first. Only with cluster_events=true.',
+    ),
+  changes: z.array(
+    fieldsOf<PastChange>()({
+      type: querySchemas.type.element,
+      revision: count,
+      at: timestamp.describe('When the leader received the change.'),
+      actor: z
+        .string()
+        .nullable()
+        .describe(
+          'Who asked for the change: the address of the client, or "member NAME". null for changes of the status, for expiry, and if different clients asked for the changes of a group.',
+        ),
+      reason: z
+        .string()
+        .optional()
+        .describe(
+          'Why the change happened, as its requester said or as the registry observed. Absent if nothing says why.',
+        ),
+      record: watched,
+      // The cast is safe: the inferred type differs only in allowing `undefined`, which JSON cannot contain.
+      before: instance
+        .partial()
+        .nullable()
+        .describe('Earlier values of the fields in record.changed. null for a new instance.') as unknown as z.ZodType<
+        PastChange['before']
+      >,
+      count: count.describe(
+        'Number of changes that were combined into this one. The other fields are those of the latest.',
+      ),
+      instances: count.describe('Number of instances that changed.'),
+      service_instances: count
+        .nullable()
+        .describe(
+          'Number of instances that the service had after the latest of the combined changes. null if unknown.',
+        ),
+      first_revision: count.describe('Revision of the earliest of the combined changes.'),
+      first_at: timestamp,
+    }).describe('A change.'),
+  ),
+  total: count.describe(
+    'Number of matching changes after begins_after. Changes that were combined into a group count separately.',
+  ),
+  failures: count.describe(
+    'Number of instances in the counted changes that became unhealthy or expired. An instance that did both counts once.',
+  ),
+  begins_after: count.describe(
+    'total, failures and intervals count the changes after this revision. Older ones are on the last pages.',
+  ),
+  begins_at: timestamp.describe('Time of the revision begins_after.'),
+  next: count
+    .nullable()
+    .describe(
+      'To get the next page, send this value as the parameter before. null on the last page. A page can be empty although there is a next one.',
+    ),
+  searched_back_to: timestamp.describe(
+    'All matching changes that the member has after this time are on this page or an earlier one.',
+  ),
+  intervals: z
+    .array(z.object({ at: timestamp, changes: count, failures: count }))
+    .describe(
+      'Number of matching changes over time, oldest first, at most 240. Intervals without changes are omitted.',
+    ),
+  interval_seconds: count.describe('Length of each interval.'),
+});

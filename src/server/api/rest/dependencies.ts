@@ -1,0 +1,48 @@
+import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
+import { single } from '../../../shared/model/queries/queries.ts';
+import { parseName } from '../../../shared/model/validation/validation.ts';
+import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
+import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
+import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
+import { operations } from '../operations.ts';
+import { getDependencies, getDependencyGraph, getDependents } from './contract/read-operations.ts';
+import { notRegistered, show, statesOf } from './reads.ts';
+
+/** The routes for the whole dependency graph, and for the dependencies and dependents of one service. */
+export const dependencyRoutes: readonly Route[] = [
+  route(getDependencyGraph, async (request, reply) => {
+    refuseOtherParameters(request, getDependencyGraph.query);
+    const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
+    const { services, missing } = result.value;
+    return show(request, reply, result, ['graph', ...statesOf(services), ...statesOf(missing)], result.value);
+  }),
+  route(getDependencies, (request, reply) => relations(request, reply, 'dependencies')),
+  route(getDependents, (request, reply) => relations(request, reply, 'dependents')),
+];
+
+async function relations(
+  request: RestRequest,
+  reply: RestReply,
+  direction: 'dependencies' | 'dependents',
+): Promise<void> {
+  const name = parseName(pathParameter(request, 'name'));
+  refuseOtherParameters(request, getDependencies.query);
+  const transitive = single(queryOf(request), 'transitive') ?? false;
+  const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
+  const finding = findingRelated(result.value, name, direction, transitive);
+  const found = await processScheduler.inSlices(finding, request.call);
+  const own = result.value.services.find((service) => service.name === name);
+  if (!own && found.length === 0) throw notRegistered(reply, result, `No instance of service '${name}' is registered.`);
+  const { verdict } = own ?? result.value.missing.find((service) => service.name === name) ?? {};
+  const body = { name, status: own?.status ?? 'missing', verdict, transitive, [direction]: found };
+  const ready = direction === 'dependencies' ? { ready: found.every((each) => isReadyFor(verdict, each)) } : {};
+  return show(request, reply, result, [direction, name, transitive, ...statesOf([body, ...found])], {
+    ...body,
+    ...ready,
+  });
+}
+
+function isReadyFor(dependent: Verdict | undefined, { status, verdict }: RelatedService): boolean {
+  return verdict ? serves(verdictFor(dependent, verdict)) : status === 'up';
+}

@@ -1,0 +1,298 @@
+import { createHash } from 'node:crypto';
+import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { inOneGo } from '../../../shared/base/slices.ts';
+import type { ListingView } from '../../../shared/model/compat.ts';
+import { foundingTimeMs, revisionOfIndex } from '../../../shared/model/consul/indexes.ts';
+import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
+import { hasLeaderLabel, selectorOfName } from '../../../shared/model/selector/selector.ts';
+import type { Following } from '../../../shared/model/xds/following.ts';
+import type { ApiMetrics } from '../metrics/api-metrics.ts';
+import { findingCandidates, grouping, type XdsCandidate } from './groups.ts';
+import type { XdsMessages } from './messages.ts';
+import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
+import { markOf, parseVersion, versionText } from './versions.ts';
+
+/** After the founding of a cluster, services have this long to register again before clients lose their old endpoints. */
+const keepEndpointsMs = 5 * 60_000;
+
+/**
+ * Instances register again with their next heartbeat, which takes up to 10 s by default. Until then, clients keep all their
+ * old endpoints, so that the first instance that returns does not get all calls.
+ */
+const settleMs = 12_000;
+
+/** A response takes no further assignment once it has this size. */
+const responseBytes = 64 * 1024;
+
+/** The estimated memory of an encoded assignment, besides its bytes. */
+const bytesPerEncoded = 300;
+
+interface Encoded {
+  readonly part: Uint8Array;
+  /** A stream remembers only the digest of what it has sent, so that it keeps no old assignment in memory. */
+  readonly digest: string;
+  /**
+   * Whether a local endpoint has shown itself to this cluster, or else a copy, or none. The instances of a restored backup
+   * may be long gone.
+   */
+  readonly confirmedBy: 'local' | 'copy' | null;
+  /** Whether the assignment has endpoints, and all of them are in peer regions. */
+  readonly isRemoteOnly: boolean;
+}
+
+interface Wanted {
+  readonly text: string;
+  /** It is `null` for an invalid name, which gets an empty assignment. */
+  readonly name: XdsName | null;
+  /** Whether the client had this name on its previous stream. */
+  readonly isResumed: boolean;
+  sentDigest?: string | undefined;
+}
+
+export interface AssignmentOptions {
+  readonly following: Following;
+  readonly messages: XdsMessages;
+  readonly metrics: ApiMetrics | undefined;
+  readonly client: string;
+  /** The client's `--region`, which is compared with the `metadata.region` of local instances. */
+  readonly region: string;
+  /** The client's `--zone`, which is compared with the `metadata.zone` of local instances. */
+  readonly zone: string;
+  /** Whether the client blocks its other work until it has an assignment for each new name. */
+  readonly awaitsEachName: boolean;
+  /** The name of this cluster's region. */
+  readonly datacenter: string;
+  /** It is called when `take` may have something new. */
+  wake(): void;
+  /** It is called after each read, to release the memory that the read has reserved. */
+  afterRead(): void;
+  invalidName(text: string): void;
+}
+
+/** How often a stream checks whether the member can name the leaders of services again. */
+const retryLeadersMs = 1_000;
+
+/** Tracks which assignments one stream wants, and which of them it must be sent. */
+export class Assignments {
+  readonly #options: AssignmentOptions;
+  #wanted = new Map<string, Wanted>();
+  #byService = new Map<string, Wanted[]>();
+  /** The names that may have changed since they were sent. A name is in this set once, however often it changes. */
+  readonly #due = new Set<Wanted>();
+  /** The client has endpoints for these names from an earlier cluster, and keeps them until the service has returned. */
+  readonly #kept = new Set<string>();
+  /** The names for which the client has only endpoints in peer regions, with their marks for the version. */
+  readonly #remoteOnly = new Map<string, string>();
+  /** The names of leaders that the member cannot resolve yet. */
+  readonly #postponed = new Set<Wanted>();
+  #cancelRetry: (() => void) | undefined;
+  #revision = 0;
+  #isSettling = false;
+  /** This is true between `resume` and the first `want`, if the client comes from another stream. */
+  #isResuming = false;
+  readonly #cancelTimers: (() => void)[] = [];
+
+  constructor(options: AssignmentOptions) {
+    this.#options = options;
+  }
+
+  get hasDue(): boolean {
+    return this.#due.size > 0;
+  }
+
+  /** Whether the client keeps endpoints from an earlier cluster. */
+  get isKeeping(): boolean {
+    return this.#kept.size > 0;
+  }
+
+  /**
+   * Takes note of what the client has from its previous stream. Call this before the first `want`.
+   * @throws RegistryError if the client has a newer state than this member, and the member reaches no leader
+   */
+  async resume(version: string, names: ReadonlySet<string>): Promise<void> {
+    const parsed = parseVersion(version);
+    if (!parsed) return;
+    this.#isResuming = true;
+    const { following, datacenter } = this.#options;
+    const { revision: known, isKeeping } = parsed;
+    if (known > following.position().revision) await following.catchUp();
+    // A revision that an up-to-date member has not reached comes from another cluster.
+    const { revision, foundingRevision } = following.position();
+    const isOfThisCluster = known >= foundingRevision && known <= revision;
+    if (isOfThisCluster) this.#revision = known;
+    const ageMs = Math.max(0, following.clock.wallMs() - foundingTimeMs(foundingRevision));
+    if ((isOfThisCluster && !isKeeping) || ageMs >= keepEndpointsMs) return;
+    const marks = new Set(parsed.remoteOnly);
+    for (const name of names) {
+      if (!parseXdsName(name, datacenter)) continue;
+      this.#kept.add(name);
+      if (marks.size > 0 && marks.has(markOf(name))) this.#remoteOnly.set(name, markOf(name));
+    }
+    this.#reviewKeptAfter(keepEndpointsMs - ageMs, () => this.#kept.clear());
+    this.#isSettling = ageMs < settleMs;
+    if (!this.#isSettling) return;
+    this.#reviewKeptAfter(settleMs - ageMs, () => {
+      this.#isSettling = false;
+    });
+  }
+
+  #reviewKeptAfter(delayMs: number, change: () => void): void {
+    const cancel = this.#options.following.clock.after(delayMs, () => {
+      for (const [text, wanted] of this.#wanted) if (this.#kept.has(text)) this.#due.add(wanted);
+      change();
+      this.#options.wake();
+    });
+    this.#cancelTimers.push(cancel);
+  }
+
+  /** Replaces the names that the client wants. */
+  want(names: ReadonlySet<string>): void {
+    const before = this.#wanted;
+    this.#wanted = new Map();
+    this.#byService = new Map();
+    for (const [text, wanted] of before) {
+      if (names.has(text)) continue;
+      this.#due.delete(wanted);
+      this.#postponed.delete(wanted);
+      this.#kept.delete(text);
+      this.#remoteOnly.delete(text);
+    }
+    for (const text of names) {
+      const wanted = before.get(text) ?? this.#add(text);
+      this.#wanted.set(text, wanted);
+      if (!wanted.name) continue;
+      const ofService = this.#byService.get(wanted.name.service);
+      if (ofService) ofService.push(wanted);
+      else this.#byService.set(wanted.name.service, [wanted]);
+    }
+    this.#isResuming = false;
+    this.#options.following.follow(new Set(this.#byService.keys()));
+  }
+
+  #add(text: string): Wanted {
+    const wanted = { text, name: parseXdsName(text, this.#options.datacenter), isResumed: this.#isResuming };
+    if (!wanted.name) this.#options.invalidName(text);
+    this.#due.add(wanted);
+    return wanted;
+  }
+
+  /** Makes all assignments due, including those that the client already has. */
+  sendAgain(): void {
+    for (const wanted of this.#wanted.values()) {
+      wanted.sentDigest = undefined;
+      this.#due.add(wanted);
+    }
+    this.#options.wake();
+  }
+
+  changed(service: string): void {
+    for (const wanted of this.#byService.get(service) ?? []) this.#due.add(wanted);
+    this.#options.wake();
+  }
+
+  /** Returns the next assignments that differ from what the client has, in their current state. There may be none. */
+  async take(): Promise<{ readonly version: string; readonly parts: readonly Uint8Array[] }> {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for (const [position, wanted] of [...this.#due].entries()) {
+      if (bytes >= responseBytes) break;
+      if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
+      if (!this.#due.delete(wanted)) continue;
+      const isPostponed = this.#postpones(wanted);
+      // A client that waits for a new name has no endpoints to lose, so it gets an empty assignment for now.
+      if (isPostponed && (wanted.isResumed || !this.#options.awaitsEachName)) continue;
+      const { part, digest, confirmedBy, isRemoteOnly } = await this.#read(
+        wanted.text,
+        isPostponed ? null : wanted.name,
+      );
+      const isConfirmed = confirmedBy === 'local' || (confirmedBy === 'copy' && this.#expectsOnlyCopies(wanted));
+      const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
+      if (digest === wanted.sentDigest || staysKept) continue;
+      this.#kept.delete(wanted.text);
+      if (isRemoteOnly) this.#remoteOnly.set(wanted.text, markOf(wanted.text));
+      else this.#remoteOnly.delete(wanted.text);
+      wanted.sentDigest = digest;
+      parts.push(part);
+      bytes += part.length;
+    }
+    const remoteOnly = this.#remoteOnly.values();
+    return { version: versionText({ revision: this.#revision, isKeeping: this.#kept.size > 0, remoteOnly }), parts };
+  }
+
+  /**
+   * Postpones the name of a leader while the member serves from its disk. An error would end the stream for all other
+   * names too, and an empty assignment would claim that the service has no leader.
+   */
+  #postpones(wanted: Wanted): boolean {
+    const { following, wake } = this.#options;
+    const { name } = wanted;
+    if (!name || !hasLeaderLabel(name.conditions) || following.mayNameLeader(name.service)) return false;
+    this.#postponed.add(wanted);
+    this.#cancelRetry ??= following.clock.after(retryLeadersMs, () => {
+      this.#cancelRetry = undefined;
+      for (const each of this.#postponed) this.#due.add(each);
+      this.#postponed.clear();
+      wake();
+    });
+    return true;
+  }
+
+  /**
+   * After a loss of data, copies can return before the local instances do. They must not replace the local endpoints that
+   * a client keeps, because all of its calls would then leave the region.
+   */
+  #expectsOnlyCopies({ text, name }: Wanted): boolean {
+    return this.#remoteOnly.has(text) || (name?.datacenter !== undefined && isPeerRegion(name.datacenter));
+  }
+
+  async #read(text: string, name: XdsName | null): Promise<Encoded> {
+    const { following, messages, afterRead } = this.#options;
+    const { foundingRevision } = following.position();
+    this.#revision ||= foundingRevision;
+    if (!name) return encoded(inOneGo(messages.encodingAssignment(text, [])), [], foundingRevision);
+    try {
+      const { value, index } = await following.read(name.service, name.datacenter, viewOf(text, name, this.#options));
+      this.#revision = Math.max(this.#revision, revisionOfIndex(index, following.position()));
+      return value;
+    } finally {
+      afterRead();
+    }
+  }
+
+  close(): void {
+    for (const cancel of this.#cancelTimers) cancel();
+    this.#cancelRetry?.();
+    this.#due.clear();
+  }
+}
+
+/** The member caches the result of a view, so all streams with the same name, region and zone share one encoding. */
+function viewOf(
+  text: string,
+  name: XdsName,
+  { region, zone, messages, metrics }: AssignmentOptions,
+): ListingView<Encoded> {
+  return {
+    key: `xds ${JSON.stringify([text, region, zone])}`,
+    furtherEnvironments: () => selectorOfName(name.conditions).further,
+    *make(instances, { foundingRevision }, defaultEnvironment) {
+      const isSelected = matcherOfName(name, instances, defaultEnvironment);
+      const candidates = yield* findingCandidates(instances, isSelected, name.interfaceType);
+      const groups = yield* grouping(candidates, region, zone);
+      metrics?.xds.encoded();
+      return encoded(yield* messages.encodingAssignment(text, groups), candidates, foundingRevision);
+    },
+    bytesOf: ({ part }) => bytesPerEncoded + part.length,
+  };
+}
+
+function encoded(part: Uint8Array, candidates: readonly XdsCandidate[], foundingRevision: number): Encoded {
+  const isLocal = ({ datacenter }: XdsCandidate) => datacenter === '';
+  const confirmed = candidates.filter(({ upRevision }) => upRevision > foundingRevision);
+  return {
+    part,
+    digest: createHash('sha256').update(part).digest('base64'),
+    confirmedBy: confirmed.some(isLocal) ? 'local' : confirmed.length > 0 ? 'copy' : null,
+    isRemoteOnly: candidates.length > 0 && !candidates.some(isLocal),
+  };
+}

@@ -1,0 +1,36 @@
+import type { AnonymousRight } from '../../shared/model/tokens.ts';
+import { addressOf, isEveryInterface } from './addresses.ts';
+import type { MemberOptions } from './member-options.ts';
+
+/** These functions derive the effective settings from `secure`. An explicit `tls` or `anonymous` has priority over `secure`. */
+
+type AccessOptions = Pick<MemberOptions, 'anonymous' | 'secure' | 'authTokens'>;
+type TlsOptions = Pick<MemberOptions, 'secure' | 'tls' | 'tlsCert' | 'allowsPlaintext'>;
+
+/** Where the certificate of the client ports comes from. */
+export function tlsOf({ secure, tls, tlsCert }: TlsOptions): 'files' | 'auto' | 'off' {
+  return tlsCert ? 'files' : tls || (secure ? 'auto' : 'off');
+}
+
+/**
+ * The scheme that a member advertises. It stays `http` while plaintext is allowed, because clients without TLS must still find
+ * the other members.
+ */
+export function schemeOf(options: TlsOptions): 'http' | 'https' {
+  return tlsOf(options) === 'off' || options.allowsPlaintext ? 'http' : 'https';
+}
+
+/** The URL at which a command on the member's machine reaches the member. */
+export function ownUrlOf(options: MemberOptions): string {
+  const { host, restPort } = options;
+  return `${schemeOf(options)}://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
+}
+
+export function anonymousOf({ anonymous, secure, authTokens }: AccessOptions): AnonymousRight {
+  return anonymous || (secure ? 'none' : authTokens ? 'read' : 'write');
+}
+
+/** Whether the options need the CA or the admin token, which are derived from the cluster secret. */
+export function needsClusterSecret(options: MemberOptions): boolean {
+  return options.secure || tlsOf(options) === 'auto' || ['none', 'read'].includes(options.anonymous);
+}
