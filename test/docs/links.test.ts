@@ -33,7 +33,9 @@ const exists = (path: string, anchor?: string) =>
 const isBelow = (path: string, folders: readonly string[]) => folders.some((each) => `${path}/`.startsWith(`${each}/`));
 
 /** `test/process/package.long.test.ts` checks that the packed package has these files. */
-const packed: readonly string[] = JSON.parse(read('package.json')).files;
+const packed: readonly string[] = JSON.parse(read('package.json')).files.flatMap((entry: string) =>
+  entry.startsWith('src/*/') ? readdirSync(join(project, 'src')).map((name) => entry.replace('*', name)) : entry,
+);
 
 test.each(documents)('the links of %s lead to files and sections that exist, even in the npm package', (document) => {
   const links = [...withoutCode(read(document)).matchAll(/(?:\]\(|\bsrc(?:set)?=")(?!https?:)([^)"\s]+)/g)];

@@ -19,7 +19,10 @@ export function expectWholePackage(files: readonly string[]): void {
       .filter((path) => !/(^|\/)(target|__pycache__)\//.test(path))
       .map((path) => `${folder}/${path}`),
   );
-  const readmes = ['README.md', 'clients/python/README.md', 'scripts/bench/RESULTS.md', 'src/README.md'];
+  const readmesOfSource = filesBelow(from('src'))
+    .filter((path) => path.endsWith('README.md'))
+    .map((path) => `src/${path}`);
+  const readmes = ['README.md', 'clients/python/README.md', 'scripts/bench/RESULTS.md', ...readmesOfSource];
   const licences = ['LICENSE', 'clients/python/LICENSE'];
   const texts = ['CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'package.json', ...licences, ...readmes];
   const program = 'bin/chora-manifest.js';

@@ -1,25 +1,19 @@
 import { isBuiltin } from 'node:module';
 import { describe, expect, test } from 'vitest';
 import { filesBelow, follow, type Import, pythonImports, read, typeScriptImports } from './imports.ts';
-
-/** The rows of the table in `src/README.md`. */
-const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)].map(
-  ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/[\w/]+/g) }),
-);
+import { folderOf, folders, isAllowed, layers } from './layers.ts';
 
 const files = filesBelow('src');
 const modules = files.filter((file) => /\.tsx?$/.test(file));
 const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
 
 const shown = ({ from, to }: Import) => `${from} → ${to}`;
-const topOf = (file: string) => file.split('/')[0] ?? '';
-const layerOf = (file: string) =>
-  layers.filter(({ folder }) => file.startsWith(`${folder}/`)).sort((a, b) => b.folder.length - a.folder.length)[0];
 
-function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
-  const [user, used] = [layerOf(from), layerOf(to)];
-  if (!user || !used || used.position > user.position) return false;
-  return topOf(from) === topOf(to) || (user.only?.some((folder) => to.startsWith(`${folder}/`)) ?? true);
+/** Returns the folders whose files the compiler needs for `folder`, including those of which it needs only types. */
+function foldersNeededBy(folder: string): string[] {
+  const all = imports.filter(({ isPackage }) => !isPackage).map((one) => ({ ...one, isForTypes: false }));
+  const own = modules.filter((file) => file.startsWith(`${folder}/`));
+  return [...new Set(follow(own, all).loaded.map((file) => folderOf(file)?.folder ?? file))];
 }
 
 test('no report decides from the status of an instance whether it is up', () => {
@@ -28,12 +22,24 @@ test('no report decides from the status of an instance whether it is up', () => 
 });
 
 describe('the folders of src', () => {
-  test('are those of the table', () => {
-    expect(modules.filter((file) => !layerOf(file))).toEqual([]);
-    expect(layers.filter((layer) => !modules.some((file) => layerOf(file) === layer))).toEqual([]);
+  test('are those of the tables in the READMEs', () => {
+    const topFolders = new Set(modules.map((file) => file.split('/')[0]));
+    expect(topFolders).toEqual(new Set(layers.map(({ folder }) => folder)));
+    expect(modules.filter((file) => !folderOf(file))).toEqual([]);
+    expect(folders.filter((folder) => !modules.some((file) => folderOf(file) === folder))).toEqual([]);
   });
 
-  test('import only what the table allows', () => {
+  test('consensus needs only the base helpers', () => {
+    expect(foldersNeededBy('consensus').filter((folder) => !folder.startsWith('consensus/'))).toEqual(['shared/base']);
+  });
+
+  test('the state machine needs no projection', () => {
+    const needed = foldersNeededBy('state');
+    expect(needed).toContain('shared/model');
+    expect(needed.filter((folder) => !/^(shared|consensus|state)\//.test(folder))).toEqual([]);
+  });
+
+  test('import only what the tables allow', () => {
     const forbidden = imports.filter((one) => !one.isPackage && !isAllowed(one)).map(shown);
     expect(forbidden).toEqual([]);
   });
@@ -85,12 +91,20 @@ test('tests destroy a session of node:http2 only with destroySession, which avoi
 });
 
 describe('the check itself', () => {
-  test('refuses an import from a later row, and one that the last column does not name', () => {
-    expect(isAllowed({ from: 'member/log/a.ts', to: 'raft/roles/b.ts' })).toBe(true);
-    expect(isAllowed({ from: 'member/log/a.ts', to: 'member/b.ts' })).toBe(false);
-    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'member/context/b.ts' })).toBe(true);
-    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'member/log/b.ts' })).toBe(false);
-    expect(isAllowed({ from: 'client/a.ts', to: 'raft/b.ts' })).toBe(false);
+  test.each([
+    ['member/log', 'consensus/raft/roles', true],
+    ['member/log', 'member', false],
+    ['server/api/metrics', 'member/context', true],
+    ['server/api/metrics', 'member/log', false],
+    ['server/http2', 'shared/base', false],
+    ['client', 'consensus/raft', false],
+    ['consensus/storage', 'shared/model', false],
+    ['state/registry', 'projections/roster', false],
+    ['agent', 'server/api', false],
+    ['cli', 'agent', true],
+    ['cli', 'ui', false],
+  ])('decides whether %s may import %s: %s', (from, to, expected) => {
+    expect(isAllowed({ from: `${from}/a.ts`, to: `${to}/b.ts` })).toBe(expected);
   });
 
   test.each([
