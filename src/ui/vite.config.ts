@@ -7,6 +7,13 @@ const sharedModules =
 const instanceModules =
   /\/src\/(shared\/model\/(endpoints|traffic|stored\/fields|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/(change|whole)-list)))\.tsx?$/;
 
+/** The modules of the model only define things, so the bundler may drop those that the UI does not use. */
+const treeshake = {
+  moduleSideEffects: [{ test: /\/src\/shared\/model\//, sideEffects: false }],
+  // This function derives lists from the table of fields, and the UI needs only one of them.
+  manualPureFunctions: ['namesWhere'],
+};
+
 export default defineConfig({
   root: import.meta.dirname,
   // The paths are relative, so that a reverse proxy can serve the UI under any path.
@@ -22,6 +29,7 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     reportCompressedSize: true,
     rolldownOptions: {
+      treeshake,
       input: ['index.html', 'docs.css'].map((file) => `${import.meta.dirname}/${file}`),
       output: {
         // One file of everything that the first page needs anyway, and of the small parts that most pages share,
@@ -38,5 +46,5 @@ export default defineConfig({
       },
     },
   },
-  worker: { format: 'es' },
+  worker: { format: 'es', rolldownOptions: { treeshake } },
 });

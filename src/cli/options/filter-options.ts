@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 import { withLongNames } from '../../shared/model/environment-names.ts';
+import { filterHelp } from '../../shared/model/queries/filter-help.ts';
 import {
   type FilterParameter,
   filterParameters,
@@ -37,12 +38,12 @@ export function addFilterOptions(
 ): CommandWithHelp {
   command.optionsGroup(filtersHeading);
   for (const filter of filters) {
-    const { option, ...facts } = filterParameters[filter];
+    const { option, ...facts } = filterHelp[filter];
     const description = facts.description + ((filters.includes('region') && otherMeanings[filter]) || '');
     const flags = `--${option.flag} <${option.value}>`;
     // The filter for leaders is a switch, because an optional value would take the name of a service that follows it.
     if (filter === 'leader') command.option('--leader', 'only the elected leaders of services');
-    else if ('repeatable' in facts) command.option(flags, description, collect);
+    else if (facts.repeatable) command.option(flags, description, collect);
     else command.option(flags, description, once);
   }
   return command.optionsGroup('Options:');
@@ -85,7 +86,9 @@ export function filterFrom(flags: FilterFlags, names: readonly string[] = []): I
     parsePair(pair, '--metadata', 'KEY=VALUE, such as zone=b'),
   );
   const filter: Partial<Record<keyof InstanceFilter, unknown>> = {};
-  for (const [parameter, { field, option }] of Object.entries(filterParameters)) {
+  for (const parameter of Object.keys(filterParameters) as FilterParameter[]) {
+    const { field } = filterParameters[parameter];
+    const { option } = filterHelp[parameter];
     const value = values.get(option.flag.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()));
     if (value === undefined || parameter === 'metadata.KEY') continue;
     if (field === 'metadata') metadata.push([parameter, value]);

@@ -38,6 +38,8 @@ export class MemberUrl {
   }
 
   async #search(): Promise<void> {
+    // A browser cannot look up names.
+    if (!globalThis.process) return;
     const given = new URL(this.#given);
     // A certificate is valid only for the name.
     if (given.protocol !== 'http:') return;
@@ -62,7 +64,7 @@ export class MemberUrl {
   }
 }
 
-/** Returns each IP address of the URL with its port. The list is empty in a browser, which cannot look up names. */
+/** Returns each IP address of the URL with its port. The list is empty in a runtime that cannot look up names. */
 async function hostsOf({ hostname, port }: URL): Promise<readonly string[]> {
   const dns = globalThis.process?.getBuiltinModule?.('node:dns');
   const found = (await dns?.promises.lookup(hostname.replace(/^\[|\]$/g, ''), { all: true })) ?? [];

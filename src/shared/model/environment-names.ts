@@ -17,17 +17,25 @@ export const standardEnvironments = [
   'production',
 ] as const satisfies readonly StandardEnvironment[];
 
-const names: Readonly<Record<StandardEnvironment, { readonly short: string; readonly ofConsul: readonly string[] }>> = {
-  development: { short: 'dev', ofConsul: ['develop'] },
-  staging: { short: 'stage', ofConsul: ['test', 'testing', 'qa', 'stg', 'uat', 'preprod'] },
-  production: { short: 'prod', ofConsul: [] },
+const shortNames: Readonly<Record<StandardEnvironment, string>> = {
+  development: 'dev',
+  staging: 'stage',
+  production: 'prod',
 };
 
 const bySpelling = new Map(
-  standardEnvironments.flatMap((each) => [each, names[each].short].map((name) => [name, each])),
+  standardEnvironments.flatMap((each) => [each, shortNames[each]].map((name) => [name, each])),
 );
 export const spellings: readonly string[] = [...bySpelling.keys()];
-const byConsulWord = new Map(standardEnvironments.flatMap((each) => names[each].ofConsul.map((name) => [name, each])));
+const byConsulWord = new Map<string, StandardEnvironment>([
+  ['develop', 'development'],
+  ['test', 'staging'],
+  ['testing', 'staging'],
+  ['qa', 'staging'],
+  ['stg', 'staging'],
+  ['uat', 'staging'],
+  ['preprod', 'staging'],
+]);
 
 /** The name of an environment is one label of DNS. */
 export const maxEnvironmentCharacters = 63;

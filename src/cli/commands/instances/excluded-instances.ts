@@ -1,8 +1,9 @@
 import semver from 'semver';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
+import { filterHelp } from '../../../shared/model/queries/filter-help.ts';
 import { matchesAs, statusFor } from '../../../shared/model/queries/filters.ts';
-import { filterParameters } from '../../../shared/model/queries/query-parameters.ts';
+import { type FilterParameter, filterParameters } from '../../../shared/model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../shared/model/records.ts';
 import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../../shared/model/service.ts';
@@ -72,7 +73,12 @@ function hiddenEnvironmentOf({ metadata: { environment } }: InstanceRecord, filt
 function unmetOptions(record: InstanceRecord, { metadata = {}, datacenter: _, ...others }: InstanceFilter): string[] {
   const isUnmet = (condition: InstanceFilter) =>
     !matchesAs(record, statusFor(record, condition), { ...condition, datacenter: allDatacenters });
-  const flagOf = (name: string) => Object.values(filterParameters).find(({ field }) => field === name)?.option.flag;
+  const flagOf = (field: string) => {
+    const parameter = (Object.keys(filterParameters) as FilterParameter[]).find(
+      (name) => filterParameters[name].field === field,
+    );
+    return parameter && filterHelp[parameter].option.flag;
+  };
   return [
     ...Object.entries(others).flatMap(([name, value]) => (isUnmet({ [name]: value }) ? `--${flagOf(name)}` : [])),
     ...Object.entries(metadata).flatMap(([key, value]) =>

@@ -6,106 +6,29 @@ import type { ClusterWatchQuery, InstanceFilter, ListQuery } from '../service.ts
 /** A page of a list or of the history has at most this many entries. */
 export const maxLimit = 1_000;
 
-interface FilterFacts {
-  readonly field: keyof InstanceFilter;
-  /** The command-line flag for this filter, and the placeholder for its value in `--help`. */
-  readonly option: { readonly flag: string; readonly value: string };
-  readonly repeatable?: true;
-  /** The text that follows the flag in `--help`. The API reference turns it into a sentence. */
-  readonly description: string;
-}
-
 /**
  * All filters, keyed by the name of their query parameter. The REST API, its reference, the clients and the command
- * line use this table. `query-schemas.ts` validates the values. `Filter` in `proto/manifest/v1/registry.proto` must
- * have the same filters.
+ * line use this table. `filter-help.ts` has their flags and help texts, and `query-schemas.ts` validates the values.
+ * `Filter` in `proto/manifest/v1/registry.proto` must have the same filters.
  */
 export const filterParameters = {
-  status: {
-    field: 'status',
-    option: { flag: 'status', value: 'STATUS' },
-    description:
-      'only instances that are up, unhealthy or unknown; in changes also down. The value serving selects the instances to call: those that are up or presumed up, and do not drain',
-  },
-  tag: {
-    field: 'tags',
-    option: { flag: 'tag', value: 'TAG' },
-    repeatable: true,
-    description: 'only instances with this tag; repeat it to require up to 16 tags',
-  },
-  environment: {
-    field: 'environment',
-    option: { flag: 'environment', value: 'NAME' },
-    description: 'only instances with this environment, such as production or staging-qa',
-  },
-  include_environment: {
-    field: 'include_environment',
-    option: { flag: 'include-environment', value: 'NAME' },
-    description:
-      'also the instances of this further environment, such as pr-12-on-staging, and of its base; * includes all environments',
-  },
-  dependency: {
-    field: 'dependency',
-    option: { flag: 'dependency', value: 'SERVICE' },
-    description: 'only instances that depend on this service',
-  },
-  interface: {
-    field: 'interface',
-    option: { flag: 'interface', value: 'TYPE' },
-    description: 'only instances with this type of interface, such as gRPC',
-  },
-  instance_id: {
-    field: 'instance_id',
-    option: { flag: 'instance', value: 'ID' },
-    description: 'only instances with this id',
-  },
-  version: {
-    field: 'version',
-    option: { flag: 'version', value: 'RANGE' },
-    description:
-      'only this version or range of versions, such as ^1.2 or ">=2 <4". A range omits pre-releases such as 1.2.0-rc.1, unless it names one of the same version',
-  },
-  region: {
-    field: 'metadata',
-    option: { flag: 'region', value: 'NAME' },
-    description: 'only instances with this region in their metadata',
-  },
-  owner: { field: 'metadata', option: { flag: 'owner', value: 'NAME' }, description: 'only instances of this owner' },
-  'metadata.KEY': {
-    field: 'metadata',
-    option: { flag: 'metadata', value: 'KEY=VALUE' },
-    repeatable: true,
-    description:
-      'only instances with this value under KEY in the metadata; a list must contain it; can be repeated for up to 16 keys',
-  },
-  leader: {
-    field: 'leader',
-    option: { flag: 'leader', value: 'true|false' },
-    description: 'with true, only the elected leaders of services; with false, only the other instances',
-  },
-  source: {
-    field: 'source',
-    option: { flag: 'source', value: 'NAME' },
-    description: 'only instances that this source owns',
-  },
-  datacenter: {
-    field: 'datacenter',
-    option: { flag: 'datacenter', value: 'NAME' },
-    description:
-      'the region to read instead of the local one: its name, all (or *) for all regions, or nearest for the nearest region that has a usable instance of the service',
-  },
-  service: {
-    field: 'services',
-    option: { flag: 'service', value: 'NAME' },
-    repeatable: true,
-    description: 'only this service; repeat it for up to 256 services',
-  },
-  name: {
-    field: 'name',
-    option: { flag: 'name', value: 'PREFIX' },
-    description: 'only services whose name starts with this prefix',
-  },
-} as const satisfies Readonly<Record<string, FilterFacts>>;
+  status: { field: 'status' },
+  tag: { field: 'tags' },
+  environment: { field: 'environment' },
+  include_environment: { field: 'include_environment' },
+  dependency: { field: 'dependency' },
+  interface: { field: 'interface' },
+  instance_id: { field: 'instance_id' },
+  version: { field: 'version' },
+  region: { field: 'metadata' },
+  owner: { field: 'metadata' },
+  'metadata.KEY': { field: 'metadata' },
+  leader: { field: 'leader' },
+  source: { field: 'source' },
+  datacenter: { field: 'datacenter' },
+  service: { field: 'services' },
+  name: { field: 'name' },
+} as const satisfies Readonly<Record<string, { readonly field: keyof InstanceFilter }>>;
 
 export type FilterParameter = keyof typeof filterParameters;
 

@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { nodeMaintenanceBody } from '../../../../shared/model/drains/node-request.ts';
+import { filterHelp } from '../../../../shared/model/queries/filter-help.ts';
 import { defaultLimit } from '../../../../shared/model/queries/queries.ts';
-import { type FilterParameter, filterParameters } from '../../../../shared/model/queries/query-parameters.ts';
+import type { FilterParameter } from '../../../../shared/model/queries/query-parameters.ts';
 import { querySchemas } from '../../../../shared/model/queries/query-schemas.ts';
 import { instanceId, leaseId, reason, serviceName } from '../../../../shared/model/validation/registration-schemas.ts';
 import { tokenName } from '../../../../shared/model/validation/token-request.ts';
@@ -24,7 +25,7 @@ export const pathParameters = {
 } as const;
 
 const filters = Object.fromEntries(
-  Object.entries(filterParameters).map(([name, { description }]) => [name, { description: sentenceOf(description) }]),
+  Object.entries(filterHelp).map(([name, { description }]) => [name, { description: sentenceOf(description) }]),
 ) as Readonly<Record<FilterParameter, { readonly description: string }>>;
 
 function sentenceOf(text: string): string {
