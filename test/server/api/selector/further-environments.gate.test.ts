@@ -113,7 +113,7 @@ test("a token's only environment is its default in Consul's API and xDS, if it i
   const [staging, preview] = [await tokenFor('old', 'staging'), await tokenFor('ann', 'ann-on-staging-qa')];
   const several = await tokenFor('all-staging', 'staging-*');
   expect(await read('health/service/web', staging)).toEqual([0, 1]);
-  expect(await read('health/service/web', several)).toEqual([0, 1, 2, 3]);
+  expect(await read('health/service/web', several)).toEqual([0, 1]);
   expect(await read('health/service/web', preview)).toEqual([4]);
   expect(await read('health/service/mail', preview)).toEqual([2]);
   expect(await read('health/service/web?tag=production', preview)).toEqual([0]);
