@@ -105,7 +105,8 @@ export class Catalog {
 
   constructor(maxCandidates = defaultMaxCandidates) {
     this.#maxCandidates = maxCandidates;
-    const newPostings = () => new Postings<number>(this.#maxCandidates, this.#incomplete);
+    const index = { limit: this.#maxCandidates, incomplete: this.#incomplete };
+    const newPostings = () => new Postings<number>(index);
     this.#byStatus = { up: newPostings(), unhealthy: newPostings(), unknown: newPostings(), down: newPostings() };
     this.#byValue = new ValueIndexes(newPostings);
   }

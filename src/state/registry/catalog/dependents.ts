@@ -1,4 +1,4 @@
-import { Postings } from './postings.ts';
+import { Postings, type PostingsIndex } from './postings.ts';
 import type { Profile } from './profiles.ts';
 
 /** The limit of each posting list of dependents. A service with far more dependents only has them counted. */
@@ -7,14 +7,14 @@ const maxKept = 200;
 /** The reverse dependency index: which other services depend on each service. It is updated with every change. */
 export class Dependents {
   readonly #isListed: (service: string) => boolean;
-  readonly #incomplete: Set<object>;
+  readonly #index: PostingsIndex;
   readonly #of = new Map<string, Postings<string>>();
   readonly #missing = new Set<string>();
 
   /** @param incomplete the set in which posting lists register while they know only some of their members */
   constructor(isListed: (service: string) => boolean, incomplete: Set<object>) {
     this.#isListed = isListed;
-    this.#incomplete = incomplete;
+    this.#index = { limit: maxKept, incomplete };
   }
 
   /** Services that others depend on and that have no instance. */
@@ -35,7 +35,7 @@ export class Dependents {
   /** @param depends whether `dependent` depends on the service from now on */
   change(service: string, dependent: string, depends: boolean): void {
     if (service === dependent) return;
-    const dependents = this.#of.get(service) ?? new Postings<string>(maxKept, this.#incomplete);
+    const dependents = this.#of.get(service) ?? new Postings<string>(this.#index);
     if (depends) dependents.add(dependent);
     else dependents.remove(dependent);
     if (dependents.size === 0) this.#of.delete(service);

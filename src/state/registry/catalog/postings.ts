@@ -6,6 +6,17 @@ import { lowerBound } from '../../../shared/base/sorted-keys.ts';
  */
 const maxCopied = 8;
 
+/** What the lists of an index share. There can be a million lists, so each holds only one reference to it. */
+export interface PostingsIndex {
+  /**
+   * The size up to which members are listed. A list is dropped only above twice this size, so that a size that
+   * fluctuates around the limit does not cause a rebuild each time.
+   */
+  readonly limit: number;
+  /** Holds a list from when it shrinks to `limit` until it knows all its members again. */
+  readonly incomplete: Set<object>;
+}
+
 /**
  * A posting list: the members that have one value of an index. It always knows their number, but lists them only while
  * they are few, because a list of nearly all instances does not speed up a search.
@@ -13,8 +24,7 @@ const maxCopied = 8;
  * Invariant: every listed member has the value. So the list is complete when its length equals `size`.
  */
 export class Postings<T extends string | number> {
-  readonly #limit: number;
-  readonly #incomplete: Set<object>;
+  readonly #index: PostingsIndex;
   #size = 0;
   /**
    * The sorted members; `null` while there are too many. It is an array because one registration can grow hundreds of
@@ -24,14 +34,8 @@ export class Postings<T extends string | number> {
   /** The members that `addAll` has brought are sorted at the first use, because many lists are never used. */
   #isSorted = true;
 
-  /**
-   * @param limit the size up to which members are listed. The list is dropped only above twice this size, so that a
-   *   size that fluctuates around the limit does not cause a rebuild each time.
-   * @param incomplete the set that holds this list from when it shrinks to `limit` until it knows all its members again
-   */
-  constructor(limit: number, incomplete: Set<object>) {
-    this.#limit = limit;
-    this.#incomplete = incomplete;
+  constructor(index: PostingsIndex) {
+    this.#index = index;
   }
 
   get size(): number {
@@ -50,15 +54,15 @@ export class Postings<T extends string | number> {
     if (this.#held === null) return;
     if (this.#isSorted) this.#hold(this.#held, member);
     else this.#held.push(member);
-    if (this.#size <= 2 * this.#limit) return;
+    if (this.#size <= 2 * this.#index.limit) return;
     this.#held = null;
-    this.#incomplete.delete(this);
+    this.#index.incomplete.delete(this);
   }
 
   /** Works like `add` for each member. Use it only before the first removal, while the list cannot be incomplete. */
   addAll(members: readonly T[]): void {
     this.#size += members.length;
-    if (this.#size > 2 * this.#limit) this.#held = null;
+    if (this.#size > 2 * this.#index.limit) this.#held = null;
     if (this.#held === null || members.length === 0) return;
     this.#held.push(...members);
     this.#isSorted = false;
@@ -74,9 +78,9 @@ export class Postings<T extends string | number> {
     if (!this.#isSorted) this.#sort();
     this.#size--;
     if (this.#held === null) {
-      if (this.#size > this.#limit) return;
+      if (this.#size > this.#index.limit) return;
       this.#held = [];
-      this.#incomplete.add(this);
+      this.#index.incomplete.add(this);
     } else {
       const position = lowerBound(this.#held, member);
       if (this.#held[position] === member) this.#held.splice(position, 1);
@@ -99,6 +103,6 @@ export class Postings<T extends string | number> {
   }
 
   #endIfComplete(): void {
-    if (this.#held?.length === this.#size) this.#incomplete.delete(this);
+    if (this.#held?.length === this.#size) this.#index.incomplete.delete(this);
   }
 }

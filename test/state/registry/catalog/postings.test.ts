@@ -6,7 +6,7 @@ const limit = 4;
 
 function filled(count: number) {
   const incomplete = new Set<Postings<number>>();
-  const postings = new Postings<number>(limit, incomplete);
+  const postings = new Postings<number>({ limit, incomplete });
   for (let member = 0; member < count; member++) postings.add(member);
   return { postings, incomplete };
 }

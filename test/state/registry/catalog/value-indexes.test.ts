@@ -13,7 +13,7 @@ const limit = 4;
 
 function indexes() {
   const incomplete = new Set<Postings<number>>();
-  const values = new ValueIndexes(() => new Postings(limit, incomplete));
+  const values = new ValueIndexes(() => new Postings({ limit, incomplete }));
   return { incomplete, values };
 }
 
