@@ -70,8 +70,9 @@ export class ConsulCatalog {
     const [host, listed] = await Promise.all([findNode(this.#compat, this.#node, this.#options), this.#findOwn()]);
     const before = listed && externalNodeOf(listed);
     const services = await this.#findServices();
-    const wanted = nodeAfter(request, before ?? impliedNode(host ? [host] : services));
-    await this.#refuseHiddenNode(request, before ?? wanted, [host, listed, ...services]);
+    const existing = before ?? impliedNode(host ? [host] : services);
+    const wanted = nodeAfter(request, existing);
+    await this.#refuseHiddenNode(request, existing ?? wanted, [host, listed, ...services]);
     const hasAddress = wanted.address !== '';
     if (!hasAddress && (!request.check || request.node.checks.length > 0))
       throw invalid(`Must provide address. The node ${wanted.name} is new, so set Address.`);
@@ -112,7 +113,9 @@ export class ConsulCatalog {
     const areHidden = (instances: readonly Instance[]) =>
       registrationsOf(instances).every((each) => isHidden(each, identity));
     if (known.length === 0 || address === (node.address || service?.address) || !areHidden(known)) return;
-    if (!areHidden(await instancesOfNode(this.#compat, this.#node.toLowerCase(), this.#options))) return;
+    const atThisNode = await instancesOfNode(this.#compat, this.#node.toLowerCase(), this.#options);
+    // A native instance proves nothing, because any writer can name a node in its metadata.
+    if (!areHidden(atThisNode.filter(({ registration }) => registration.compat))) return;
     throw new RegistryError(
       'forbidden',
       `The token "${identity.name}" may read nothing at the node ${this.#node}. Set Address to the address of that node, or choose another Node.`,

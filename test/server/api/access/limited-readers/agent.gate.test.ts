@@ -85,3 +85,9 @@ test('the refusals of an agent name a service only to a token that may read it',
     expect(await ask(agent, limited, request)).toMatchObject({ status, text: expect.not.stringContaining('secret') });
   }
 });
+
+test('an agent names no service in its refusal to a token that the members do not know', async () => {
+  const agent = await startHost('strange');
+  const response = await ask(agent, 'nonsense', registering('new', 'web', 'staging', 'b'));
+  expect(JSON.stringify(response)).toContain('Another service has a check');
+});

@@ -161,4 +161,20 @@ describe('catalog/register at an external node', () => {
     const unlimited = await cluster.apis.secured.create('any-node', { write: ['web'] });
     expect(await register(unlimited, { Node: 'unseen', SkipNodeUpdate: true, Service })).toMatchObject({ status: 200 });
   });
+
+  test('lets no caller join the hidden node of a host agent with a wrong address', async () => {
+    await succeed(cluster.apis.url, 'operator', hosting('guessed-host'));
+    const body = { Node: 'guessed-host', Address: '10.0.0.99', Service };
+    expect(await register(cluster.web, body)).toMatchObject({ status: 403 });
+  });
+
+  test('keeps a node hidden that the caller has named in the metadata of its own instance', async () => {
+    await nodeWith('claimed', 'secret-f');
+    const metadata = { environment: 'staging', manifest_owner_node: 'claimed' };
+    const instance = { name: 'web', id: 'claiming', version: '1.0.0', interfaces: { CLI: 'web' }, metadata };
+    expect(await ask(cluster.apis.url, cluster.web, ['POST', '/services', instance])).toMatchObject({ status: 201 });
+    expect(await register(cluster.web, { Node: 'claimed', SkipNodeUpdate: true, Service })).toMatchObject({
+      status: 403,
+    });
+  });
 });
