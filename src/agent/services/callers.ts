@@ -30,7 +30,7 @@ interface Known {
   readonly untilMs: number;
 }
 
-/** As at a member, the token of a node reads all services of that node. */
+/** The token of a node reads all services of that node, as it does at a member. */
 function mayRead(record: IdentityRecord, service: OwnedService | null, node: string): boolean {
   if (!record.read_services || record.node?.toLowerCase() === node.toLowerCase()) return true;
   const limit = { grants: record.read_grants ?? [readGrantOf(record)] };

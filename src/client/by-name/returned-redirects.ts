@@ -9,7 +9,7 @@ import type { Balancer } from './balancer.ts';
 /** Many redirects lead to a page that all instances have, so a URL must not stay with one instance for ever. */
 const lifetimeMs = 60_000;
 
-/** At least half of this many redirects of one service are remembered. */
+/** The cache keeps the latest redirects of one service: at most this many, and at least half as many. */
 const maxRedirects = 2_000;
 
 export interface ReturnedRedirect {

@@ -8,7 +8,7 @@ import { nameQuestion } from '../../shared/model/validation/meant-name.ts';
 
 const serviceName = /^[a-z0-9-]+$/;
 
-/** At least half of this many addresses are remembered. */
+/** The cache keeps the latest addresses: at most this many, and at least half as many. */
 const maxAddresses = 40_000;
 
 /** The path of a remembered address is found only if it has fewer segments than this. */

@@ -18,7 +18,7 @@ const firstRequestMs = 1_000;
 /** A stream of events that has sent nothing for this time is taken to wait for ever. */
 const silentMs = 3_000;
 
-/** Without the code of an error, the callers of an HTTP/2 session would see their streams end as usual. */
+/** An HTTP/2 session is cut with this error code. Otherwise its callers would see their streams end as usual. */
 const http2InternalError = 2;
 
 /** An open request. An upgraded connection has no response. */

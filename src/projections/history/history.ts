@@ -28,7 +28,7 @@ export interface HistoryLimits {
   readonly historyBytes: number;
   /** The limit for the memory of the `TopicIndex`. */
   readonly topicIndexBytes?: number;
-  /** From this many instances on, a cold start is a mass restart (`mass-restarts.ts`). */
+  /** A cold start with at least this many instances is a mass restart (`mass-restarts.ts`). */
   readonly massRestartInstances?: number;
 }
 

@@ -75,7 +75,7 @@ export interface ServiceFact {
   /** The ids of at most 20 instances that the fact is about, and the number of all. */
   readonly instances?: readonly string[] | undefined;
   readonly instances_total?: number | undefined;
-  /** At most 20 services whose processes have reported the calls. The fact says nothing about the calls of others. */
+  /** The services whose processes have reported the calls, at most 20. The fact says nothing about other callers. */
   readonly callers?: readonly string[] | undefined;
   /** The attempts at those instances in the latest reports, and how many of them have failed. */
   readonly calls?: number | undefined;
