@@ -23,10 +23,10 @@ export const previewMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'A tag with the form of a preview finds all instances of staging',
+    title: 'A tag with the form of a preview finds all instances of staging while no instance has it',
     file: 'src/shared/model/selector/selector.ts',
-    search: 'hasLabel(instance, preview)',
-    replacement: 'instance.registration.metadata.environment === preview',
-    caughtBy: [{ test: ofLabels, named: 'a tag with the form of a preview stays a tag' }],
+    search: '-fallbackWord.length - 1) : undefined',
+    replacement: '-fallbackWord.length - 1) : label',
+    caughtBy: [{ test: ofLabels, named: 'an unused tag with the form of a preview finds nothing' }],
   },
 ];

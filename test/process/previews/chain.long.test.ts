@@ -18,6 +18,7 @@ import { grpcJs, isFailure } from '../xds/callers.ts';
 import { bootstrapFile, reaches, timeoutMs } from '../xds/setting.ts';
 
 const preview = 'pr-12-on-staging';
+const label = `${preview}.or-base`;
 const addresses = { staging: '127.0.0.2', [preview]: '127.0.0.3' };
 
 /** Starts a service, and gives its instance a gRPC server too. `orders` is written in Python, and the others in JavaScript. */
@@ -82,12 +83,12 @@ test.skipIf(isMissing([httpLibraries, toolPath('dig')], `Install dig. ${howToIns
     ]);
     expect(await tenTimes(() => ownOrders.ask('/web'))).toEqual([`orders in ${preview}, web in ${preview}`]);
     expect(await callsOfBilling()).toEqual(both('billing in staging'));
-    expect([await dig(`${preview}.orders`), await dig(`${preview}.billing`)]).toEqual([
+    expect([await dig(`${label}.orders`), await dig(`${label}.billing`)]).toEqual([
       addresses[preview],
       addresses.staging,
     ]);
-    await reaches(grpc, `${preview}.orders`, [`orders in ${preview}`]);
-    await reaches(grpc, `${preview}.billing`, ['billing in staging']);
+    await reaches(grpc, `${label}.orders`, [`orders in ${preview}`]);
+    await reaches(grpc, `${label}.billing`, ['billing in staging']);
 
     // The preview gets its own `billing`, which neither listens nor sends heartbeats.
     const [deadPort] = await freePorts(1);
@@ -99,17 +100,17 @@ test.skipIf(isMissing([httpLibraries, toolPath('dig')], `Install dig. ${howToIns
     await callAsAdmin(url, 'POST', 'services', broken);
     await expect.poll(async () => (await callAsAdmin(url, 'GET', 'services/billing/broken')).status).toBe('unhealthy');
     await expect.poll(callsOfBilling).toEqual(both('failed'));
-    await expect.poll(async () => (await grpc.call(`${preview}.billing`, 10)).every(isFailure)).toBe(true);
-    expect(await dig(`${preview}.billing`)).toBe('');
+    await expect.poll(async () => (await grpc.call(`${label}.billing`, 10)).every(isFailure)).toBe(true);
+    expect(await dig(`${label}.billing`)).toBe('');
     await expectStagingToBeAlone();
 
     await callAsAdmin(url, 'DELETE', 'services/billing/broken');
     await expect.poll(callsOfBilling).toEqual(both('billing in staging'));
-    await reaches(grpc, `${preview}.billing`, ['billing in staging'], true);
+    await reaches(grpc, `${label}.billing`, ['billing in staging'], true);
 
     await ownOrders.stop();
     await expect.poll(() => ownWeb.ask('/orders')).toBe(`web in ${preview}, orders in staging`);
-    expect(await dig(`${preview}.orders`)).toBe(addresses.staging);
+    expect(await dig(`${label}.orders`)).toBe(addresses.staging);
     await ownWeb.stop();
     expect((await callAsAdmin(url, 'GET', 'overview')).problems).toEqual([]);
   },

@@ -18,7 +18,9 @@ import {
   isLongLabel,
   isReserved,
   matcherOf,
+  previewFallingBack,
   selectorOfTags,
+  splitLabels,
 } from '../../../shared/model/selector/selector.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
@@ -35,9 +37,13 @@ interface Query {
   readonly isLiteral?: boolean;
 }
 
+function isAnyLabel(label: string): boolean {
+  return isReserved(label) || isFurther(label) || previewFallingBack(label) !== undefined;
+}
+
 /** The name of a service can contain dots, so only an environment and `leader` count as labels in front of it. */
-function parseQuery(text: string, isLabel = (label: string) => isReserved(label) || isFurther(label)): Query {
-  const parts = text.split('.');
+function parseQuery(text: string, isLabel = isAnyLabel): Query {
+  const parts = splitLabels(text);
   const start = parts.findIndex((part, at) => !isLabel(part.toLowerCase()) || at === parts.length - 1);
   return { name: parts.slice(start).join('.'), labels: parts.slice(0, start) };
 }
@@ -108,6 +114,9 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
   const { name, labels, isLiteral } = query;
   const ofLabels = selectorOfTags(labels);
   const selector = isLiteral ? { ...selectorOfTags([]), environments: ofLabels.environments } : ofLabels;
+  // A query selects by no tag, so a label such as `staging-eu` finds only the instances in that environment.
+  const exact = selector.further.filter((environment) => environment !== selector.preview);
+  const isInExact = ({ registration }: Instance) => exact.every((each) => each === registration.metadata.environment);
   return {
     key: `query ${datacenter} ${JSON.stringify(query)}`,
     isForLeader: selector.isForLeader,
@@ -116,7 +125,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
       const elections = electionsAmong(instances);
       const matches = matcherOf(selector, { elections, instances, defaultEnvironment });
       const fits = (instance: Instance) => {
-        const entry = matches(instance) ? entryOf(instance, datacenter, origin, null) : null;
+        const entry = matches(instance) && isInExact(instance) ? entryOf(instance, datacenter, origin, null) : null;
         if (!entry || !hasNames(entry, { name }) || hasNoAddress(entry.service.meta)) return null;
         return allChecksOf(entry).some(({ Status }) => Status === 'critical') ? null : entry;
       };

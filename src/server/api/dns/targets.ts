@@ -15,6 +15,7 @@ import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { nearestInstances } from '../../../shared/model/regions/nearest.ts';
 import {
   electionsAmong,
+  fallbackWord,
   hasLeaderLabel,
   type Matcher,
   matcherOf,
@@ -188,9 +189,13 @@ function endpointFor(
   return ofType(type) ?? (type === 'http' ? ofType('rest') : undefined);
 }
 
-/** Whether a name of the instance ends with this name: `2.web.service` for the tag `v1.2`, or the tail of a split id. */
+/**
+ * Whether a name of the instance ends with this name: `2.web.service` for the tag `v1.2`, `or-base.web.service` for the
+ * fallback of a preview, or the tail of a split id.
+ */
 function endsNameOf({ registration }: Instance, shown: ShownService, name: ServiceName): boolean {
   if (shown.name.toLowerCase() !== name.service || name.interface !== undefined) return false;
   if (name.id !== undefined) return name.conditions === undefined && registration.id.toLowerCase().endsWith(name.id);
+  if (name.conditions?.split('.')[0] === fallbackWord) return true;
   return name.conditions !== undefined && shown.tags.some((tag) => tag.toLowerCase().endsWith(`.${name.conditions}`));
 }

@@ -17,11 +17,19 @@ import type { InstanceFilter } from '../service.ts';
 
 export const leaderLabel = 'leader';
 
+/**
+ * After the label of a preview, this word asks for the fallback to the base. The label alone cannot ask for it, because a
+ * tag such as `canary-on-staging` has the same form, and a lookup of that tag must find nothing while no instance has it.
+ */
+export const fallbackWord = 'or-base';
+
 export interface Selector {
   /** The standard environments that the labels name. An instance that has an environment must be in each of them. */
   readonly environments: readonly string[];
   /** The further environments that the labels name. Such a label can also be a tag, so it excludes no instance by itself. */
   readonly further: readonly string[];
+  /** The preview of a label such as `pr-12-on-staging.or-base`. That label is in no reading. */
+  readonly preview: Environment | undefined;
   readonly isForLeader: boolean;
   /** An instance must have all labels of one of these lists. There are several lists, because a tag can contain dots. */
   readonly readings: readonly (readonly string[])[];
@@ -53,9 +61,32 @@ export function hasLeaderLabel(conditions: string | undefined): boolean {
   return conditions?.split('.').includes(leaderLabel) ?? false;
 }
 
+/** Returns the preview if a label in lower case has the form `PREVIEW.or-base`. */
+export function previewFallingBack(label: string): Environment | undefined {
+  const name = label.endsWith(`.${fallbackWord}`) ? label.slice(0, -fallbackWord.length - 1) : undefined;
+  return isFurther(name) && isPreview(name) ? (name as Environment) : undefined;
+}
+
+/** Splits a name at its dots, except that `PREVIEW.or-base` stays one label. */
+export function splitLabels(name: string): string[] {
+  const labels: string[] = [];
+  for (const part of name.split('.')) {
+    const isFallback =
+      part.toLowerCase() === fallbackWord && previewFallingBack(`${labels.at(-1)}.${part}`.toLowerCase());
+    labels.push(isFallback ? `${labels.pop()}.${part}` : part);
+  }
+  return labels;
+}
+
+/** Only the first preview with a fallback counts. A second one remains as a tag. */
+function withoutPreview(given: readonly string[]): { labels: readonly string[]; preview: Environment | undefined } {
+  const label = given.find(previewFallingBack);
+  return { labels: given.filter((each) => each !== label), preview: previewFallingBack(label ?? '') };
+}
+
 /** @param conditions the labels in front of a service's name in DNS or xDS, in lower case and with dots between them */
 export function selectorOfName(conditions: string | undefined): Selector {
-  const labels = conditions?.split('.') ?? [];
+  const { labels, preview } = withoutPreview(conditions === undefined ? [] : splitLabels(conditions));
   const readings = [labels];
   // A word such as `test` can be a label of its own, or a part of a tag with dots.
   const tests = [isLongLabel, isReserved, () => false];
@@ -65,20 +96,24 @@ export function selectorOfName(conditions: string | undefined): Selector {
     const reading = [...labels.filter(isOwn), others.join('.')];
     if (others.length > 1 && !readings.some((each) => each.at(-1) === reading.at(-1))) readings.push(reading);
   }
-  return { ...reservedIn(labels), readings, hasVersions: true };
+  return { ...reservedIn(labels, preview), readings, hasVersions: true };
 }
 
 /** @param given the values of `?tag=` in Consul's API, which ignores letter case */
 export function selectorOfTags(given: readonly string[]): Selector {
-  const tags = given.map((tag) => tag.toLowerCase());
+  const { labels: tags, preview } = withoutPreview(given.map((tag) => tag.toLowerCase()));
   const labels = tags.flatMap((tag) => (tag.includes('.') ? tag.split('.').filter(isLongLabel) : tag));
-  return { ...reservedIn(labels), readings: [tags], hasVersions: false };
+  return { ...reservedIn(labels, preview), readings: [tags], hasVersions: false };
 }
 
-function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 'further' | 'isForLeader'> {
+function reservedIn(
+  labels: readonly string[],
+  preview: Environment | undefined,
+): Omit<Selector, 'readings' | 'hasVersions'> {
   return {
     environments: labels.filter(namesEnvironment).map(longName),
-    further: labels.filter(isFurther),
+    further: [...labels.filter(isFurther), ...(preview ? [preview] : [])],
+    preview,
     isForLeader: labels.includes(leaderLabel),
   };
 }
@@ -144,28 +179,26 @@ export type Matcher = (instance: Instance) => boolean;
 
 /** Returns the test for the instances that a selector means. The caller checks the name of the service and the health. */
 export function matcherOf(selector: Selector, context: SelectorContext): Matcher {
-  const previews = [...selector.further, context.defaultEnvironment ?? ''].filter(isPreview);
-  if (previews.length === 0) return exactMatcherOf(selector, context);
-  const inBase = exactMatcherOf(withBases(selector), {
-    ...context,
-    defaultEnvironment: baseOf(context.defaultEnvironment) ?? context.defaultEnvironment,
-  });
-  const inPreview = exactMatcherOf(selector, context);
+  const preview = selector.preview ?? context.defaultEnvironment;
+  const base = baseOf(preview);
+  if (preview === undefined || base === undefined) return exactMatcherOf(selector, context);
+  const matcherIn = (environment: Environment) =>
+    selector.preview
+      ? exactMatcherOf(withEnvironment(selector, environment), context)
+      : exactMatcherOf(selector, { ...context, defaultEnvironment: environment });
+  const [inPreview, inBase] = [matcherIn(preview), matcherIn(base)];
   const running = new Set<string>();
-  for (const instance of context.instances) {
-    // A label such as `runs-on-staging` stays a tag for the services that have this tag.
-    if (previews.some((preview) => hasLabel(instance, preview))) running.add(instance.registration.name);
+  for (const { registration } of context.instances) {
+    if (registration.metadata.environment === preview) running.add(registration.name);
   }
   return (instance) => (running.has(instance.registration.name) ? inPreview : inBase)(instance);
 }
 
-function withBases(selector: Selector): Selector {
-  const replaced = (label: string) => (selector.further.includes(label) && baseOf(label)) || label;
-  const bases = selector.further.map(replaced);
+function withEnvironment(selector: Selector, environment: Environment): Selector {
   return {
     ...selector,
-    readings: selector.readings.map((labels) => labels.map(replaced)),
-    environments: [...selector.environments, ...bases.filter(namesEnvironment)],
+    readings: selector.readings.map((labels) => [environment, ...labels]),
+    environments: [...selector.environments, environment],
   };
 }
 

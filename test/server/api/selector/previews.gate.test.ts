@@ -7,6 +7,7 @@ import { serveDns, startMember } from '../dns/dns-member.ts';
 import { type Asked, interfacesAt, numbersIn, openWays } from './ways.ts';
 
 const preview = 'pr-12-on-staging';
+const orBase = `${preview}.or-base`;
 
 /** Each row has the number in the address, the service, the environment and the tags of an instance. */
 const instances = [
@@ -62,27 +63,47 @@ describe.each([undefined, 'production'])('with the default environment %s', (def
   }
 
   test.for<[string, Omit<Asked, 'region'>, number[]]>([
-    ['a preview finds its own instances', { service: 'web', environment: preview }, [2]],
-    ['a preview falls back to its base', { service: 'db', environment: preview }, [5, 6]],
-    ['a preview falls back to a separate base', { service: 'web', environment: 'ann-on-staging-qa' }, [3]],
-    ['a tag selects within the base', { service: 'db', environment: preview, tag: 'blue' }, [5]],
-    ['a tag causes no fallback', { service: 'web', environment: preview, tag: 'blue' }, []],
-    ['a preview finds the leader of its base', { service: 'db', environment: preview, leader: true }, [5]],
-    ['a preview has its own leader', { service: 'db', environment: 'pr-13-on-staging', leader: true }, [8]],
+    ['an unused tag with the form of a preview finds nothing', { service: 'db', environment: 'canary-on-staging' }, []],
+    ['the word or-base is a tag after a standard environment', { service: 'db', environment: 'staging.or-base' }, []],
+    ['the plain label of a preview finds its instances', { service: 'web', environment: preview }, [2]],
+    ['the plain label of a preview does not fall back', { service: 'db', environment: preview }, []],
+    ['a preview finds its own instances', { service: 'web', environment: orBase }, [2]],
+    ['a preview falls back to its base', { service: 'db', environment: orBase }, [5, 6]],
+    [
+      'a preview without instances falls back to a separate base',
+      { service: 'web', environment: 'ann-on-staging-qa.or-base' },
+      [3],
+    ],
+    ['a tag selects within the base', { service: 'db', environment: orBase, tag: 'blue' }, [5]],
+    ['a tag causes no fallback', { service: 'web', environment: orBase, tag: 'blue' }, []],
+    [
+      'a tag with the name of a preview does not attract its callers',
+      { service: 'tagged', environment: 'runs-on-staging.or-base' },
+      [12],
+    ],
+    ['a preview finds the leader of its base', { service: 'db', environment: orBase, leader: true }, [5]],
+    ['a preview has its own leader', { service: 'db', environment: 'pr-13-on-staging.or-base', leader: true }, [8]],
     ['a separate environment does not fall back', { service: 'db', environment: 'staging-qa' }, []],
     ['staging finds no further environment', { service: 'web', environment: 'staging' }, [1]],
-    [
-      'a tag with the form of a separate environment stays a tag',
-      { service: 'tagged', environment: 'staging-eu' },
-      [11],
-    ],
-    ['a tag with the form of a preview stays a tag', { service: 'tagged', environment: 'runs-on-staging' }, [11]],
   ])('%s', async ([, asked, wanted]) => {
     for await (const [title, numbers] of found(asked)) expect(numbers, title).toEqual(wanted);
   });
 
+  test.for(['staging-eu', 'runs-on-staging'])(
+    '%s stays a tag, by which a prepared query does not select',
+    async (tag) => {
+      for await (const [title, numbers] of found({ service: 'tagged', environment: tag }))
+        expect(numbers, title).toEqual(title.includes('prepared query') ? [] : [11]);
+    },
+  );
+
+  test('a resolver that asks for one label after the other reaches the name with the fallback', async () => {
+    expect((await ways.dns.ask('or-base.db.service.manifest')).rcode).toBe('NOERROR');
+    expect((await ways.dns.ask('canary-on-staging.db.service.manifest')).rcode).toBe('NXDOMAIN');
+  });
+
   test('a preview whose instances get no traffic does not fall back', async () => {
-    for await (const [title, numbers] of found({ service: 'broken', environment: preview }))
+    for await (const [title, numbers] of found({ service: 'broken', environment: orBase }))
       expect(numbers, title).not.toContain(9);
   });
 
@@ -117,5 +138,5 @@ test('the example of a preview in the manual prints what the manual shows', asyn
     if (program === 'dig') expect(`${await dns.find(words.at(-1) ?? '')}\n`, line).toBe(shown);
     else expect(await run([...words, '--url', running.url], { input }), line).toMatchObject({ code: 0, out: shown });
   }
-  expect(await dns.find(`${preview}.billing.service.manifest`)).toEqual(['10.0.0.7']);
+  expect(await dns.find(`${orBase}.billing.service.manifest`)).toEqual(['10.0.0.7']);
 });

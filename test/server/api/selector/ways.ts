@@ -79,7 +79,7 @@ export async function openWays(member: Member, url: string) {
       'an interface': { ask: (asked) => dns.find(`_grpc._tcp.${nameOf(asked)}.${endingOf(asked)}`) },
       'RFC 2782': {
         ask(asked) {
-          const labels = labelsOf(asked);
+          const labels = labelsOf(asked).flatMap((label) => label.split('.'));
           return dns.find(
             `_${[asked.service, ...(labels.length > 0 ? labels : ['tcp'])].join('._')}.${endingOf(asked)}`,
           );
