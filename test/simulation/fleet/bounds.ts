@@ -56,12 +56,24 @@ function hasDiedUnseen(truth: Truth, place: Place): boolean {
 
 /** Returns whether the registry must know of a failure that began at this time. */
 export function isNoticed(truth: Truth, place: Place, beganMs: number): boolean {
-  const sinceMs = visibleSinceMs(place, beganMs);
-  // If an agent falls silent before its next probe has ended, only that silence can tell the registry.
-  const [silence] = place.service.isHosted ? place.since(sinceMs, silences) : [];
-  const isUnreported = silence && silence.fromMs <= sinceMs + probeMs;
-  const fromMs = Math.max(sinceMs, isUnreported ? silence.fromMs : 0);
+  const fromMs = boundBeginsMs(place, visibleSinceMs(place, beganMs));
   return fromMs <= noticedUntilMs(truth, place.service, graceMsOf(truth, place, fromMs));
+}
+
+/**
+ * If an agent falls silent before its next probe has ended, only that silence can tell the registry. The same holds if the
+ * agent returns within the bound, and falls silent again that soon.
+ */
+function boundBeginsMs(place: Place, sinceMs: number): number {
+  let fromMs = sinceMs;
+  let probesFromMs = sinceMs;
+  for (const silence of place.service.isHosted ? place.since(sinceMs, silences) : []) {
+    if (silence.fromMs > probesFromMs + probeMs) break;
+    fromMs = Math.max(fromMs, silence.fromMs);
+    if (silence.untilMs > fromMs + noticeMsOf(place.service)) break;
+    probesFromMs = Math.max(probesFromMs, silence.untilMs);
+  }
+  return fromMs;
 }
 
 /** While an engine is silent, an agent can see that the port of a container is closed, but no other failure. */

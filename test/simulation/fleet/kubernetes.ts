@@ -54,8 +54,11 @@ export class Kubernetes {
     if (pod) pod.deletedMs = this.#fleet.truth.nowMs;
   }
 
-  hasDeleted(place: Place): boolean {
-    return this.#pods.some((pod) => pod.place === place && pod.deletedMs < Infinity);
+  /** Returns whether a pod of the place has been deleted, and was still listed at this time or later. */
+  hasDeleted(place: Place, atMs = 0): boolean {
+    return this.#pods.some(
+      (pod) => pod.place === place && pod.deletedMs < Infinity && pod.deletedMs + terminationMs + syncEveryMs >= atMs,
+    );
   }
 
   #podOf(place: Place): Pod | undefined {

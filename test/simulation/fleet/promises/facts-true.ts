@@ -115,7 +115,10 @@ export class FactsTrue {
       // A pod drains only while it is being deleted, and it may have died before that.
       drain: () => (service.health === 'pods' ? kubernetes.hasDeleted(place) && befell(deaths) : isDrained()),
       // An agent that has missed the end of a container records a stop, and says that it does not know more.
-      stop: () => befell(service.health === 'container' && isUnsure ? deaths : eventsBehind('deregistration', service)),
+      // A pod can be deleted between two lives of its process, so that no process stops.
+      stop: () =>
+        befell(service.health === 'container' && isUnsure ? deaths : eventsBehind('deregistration', service)) ||
+        kubernetes.hasDeleted(place, atMs),
       reported: () => befell(eventsBehind('source', service)),
       unconfirmed: () => service.health === 'pods' && (hadOutage || befell(troubles)),
       unchecked: () => hadOutage || befell(troubles),
