@@ -11,12 +11,14 @@ import type { InstanceKey } from '../../shared/model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { FollowedProcess, type FoundProcess, type Look } from './followed-process.ts';
 import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
+import type { DrainContext } from './progress.ts';
 import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSecondId } from './second-id.ts';
 import { downSince, possibleReturnOf, predecessorsInUse, recordOf, removalsOf } from './succession.ts';
+import { outwaitSuspects } from './suspects.ts';
 import {
   assumingUp,
   type DrainClient,
@@ -46,13 +48,18 @@ function guarded(update: MaintenanceUpdate, instances: readonly InstanceRecord[]
 }
 
 /** Drains an instance, so that no release of the registry can do it unguarded. */
-export async function drainInstance(client: DrainClient, update: MaintenanceUpdate): Promise<MaintenanceResult> {
-  const instances = await client.getInstances(update.name).catch((error: unknown) => {
-    if (isTemporary(error)) throw error;
-    // The write fails for the same cause, such as an invalid name, and reports it in its own terms.
-    return [];
-  });
-  return client.setMaintenance(guarded(update, instances));
+export async function drainInstance(
+  client: DrainClient,
+  update: MaintenanceUpdate,
+  context: DrainContext,
+): Promise<MaintenanceResult> {
+  const read = () =>
+    client.getInstances(update.name).catch((error: unknown) => {
+      if (isTemporary(error)) throw error;
+      // The write fails for the same cause, such as an invalid name, and reports it in its own terms.
+      return [];
+    });
+  return client.setMaintenance(guarded(update, await outwaitSuspects(read, update, context)));
 }
 
 /** The restart of one instance. */

@@ -15,15 +15,13 @@ import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
 import { ServiceReport } from './service-report.ts';
 import { isAtSiteOf, isInCrashLoop, removalsOf } from './succession.ts';
+import { suspectText } from './suspects.ts';
 import type { TargetContext, TargetReading } from './target.ts';
 
 type State =
   | { readonly kind: 'undecided' }
   | { readonly kind: 'planned'; readonly wasInUse: boolean }
   | { readonly kind: 'repair'; readonly up?: { readonly leaseId: number; readonly sinceMs: number } };
-
-/** Such an instance may be a peer at a shared address, which counts again after its next heartbeat. */
-const supersededText = 'An instance has been silent since another one took its address.';
 
 function seemsToWork({ record, instances }: TargetReading): boolean {
   return instances.some((each) => each.id === record.id && isGuarded({ ...each, draining: undefined }));
@@ -96,7 +94,7 @@ export class Purpose {
     const listed = countWithout(seen, [], this.#context.request.min_up);
     const replaced = listed.not_counting.filter(({ why }) => why === 'replaced').length;
     if (this.#found.isInUse && !hasRoom(listed) && listed.counting_total + replaced >= listed.min_up)
-      throw new TooEarly(listed, supersededText);
+      throw new TooEarly(listed, suspectText);
     // If the listed instances leave no room, the registry refuses the drain itself.
     if (this.#found.isInUse && hasRoom(listed)) {
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
@@ -119,7 +117,7 @@ export class Purpose {
   #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
     const ids = findSuperseded(seen.instances).map(({ id }) => id);
     const count = this.#callers.count(seen, report, ids);
-    if (!hasRoom(count)) throw new TooEarly(count, supersededText);
+    if (!hasRoom(count)) throw new TooEarly(count, suspectText);
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */

@@ -45,7 +45,7 @@ export function predecessorsInUse(
 ): InstanceRecord[] {
   if (own?.status !== 'up') return [];
   const replaced = serversOf(instances.filter((each) => isAtSiteOf(own, each))).flatMap((server) =>
-    server.isReplaced ? server.instances : [],
+    server.isSuspected ? server.instances : [],
   );
   return replaced.some(({ id }) => id === own.id) ? [] : replaced.filter(isGuarded);
 }

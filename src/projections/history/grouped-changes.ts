@@ -191,6 +191,7 @@ const kindOf = memoize(new WeakMap<RegistryEvent, string>(), (event: RegistryEve
     drainedAtMs: undefined,
     run: undefined,
     nodeRun: undefined,
+    isNamed: undefined,
   }));
   kind.push(...differences({ ...settings }, { ...newSettings }));
   // Only the statuses of the checks are compared, because their outputs can contain the instance's address.

@@ -9,7 +9,7 @@ import type { ListedService } from '../../state/registry/catalog/listed-service.
 import { isGone, type Roster } from '../roster/roster.ts';
 import { counted, listOf } from './why/sentences.ts';
 
-/** Returns `undefined` if the service has no minimum, or has a spare instance. */
+/** Returns `undefined` if the service has no minimum, or can spare a server. */
 export function* describingMinimum(
   name: string,
   service: ListedService | undefined,
@@ -17,13 +17,14 @@ export function* describingMinimum(
   roster: Roster | undefined,
 ): Sliced<string | undefined> {
   const { min_up: minimum, counting = verdict.serving, environment } = verdict;
-  if (!minimum || counting > minimum) return undefined;
-  const { size, hasWorkers } = yield* countingServers(service, environment ?? assumedEnvironment, minimum);
-  const counts = hasWorkers ? 'if the workers of each server count once' : 'without a warning';
-  const which = service?.clashingSpellings() ? 'that count for one of its names' : counts;
+  if (!minimum) return undefined;
+  const { size, leaving } = yield* sizingDrain(service, environment ?? assumedEnvironment, minimum);
+  const isBlocked = size - leaving < minimum && service?.declaresMinimum;
+  const which = service?.clashingSpellings() ? 'that count for one of its names' : 'without a warning';
   const warned = counting < verdict.serving ? `, and has ${counting} ${which}` : '';
-  const needs = `${name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}`;
-  if (size > minimum || !service?.declaresMinimum) return counting < minimum ? `${needs}.` : undefined;
+  const together = isBlocked && size > minimum ? `, and the ${leaving} workers of a server leave together` : '';
+  const needs = `${name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}${together}`;
+  if (!isBlocked) return counting < minimum ? `${needs}.` : undefined;
   // A lower minimum would let a broken release continue, so it is not advised while an instance is absent or has failed.
   const absent = roster?.vacancies.all().flatMap(({ of }) => (of.drain && isGone(of) ? (of.label ?? of.id) : [])) ?? [];
   const returns = `${listOf(absent)} ${absent.length > 1 ? 'return' : 'returns'}`;
@@ -36,20 +37,25 @@ export function* describingMinimum(
   return `${needs}, which blocks every drain. ${advice}`;
 }
 
-/** Counts the listed servers of an environment, until there are more than `enough`. */
-function* countingServers(
+/**
+ * Counts the listed instances of an environment, and those that leave with the smallest drain. It stops as soon as that
+ * drain certainly leaves the minimum.
+ */
+function* sizingDrain(
   service: ListedService | undefined,
   environment: Environment,
-  enough: number,
-): Sliced<{ readonly size: number; readonly hasWorkers: boolean }> {
-  const servers = new Set<string>();
-  let hasWorkers = false;
+  minimum: number,
+): Sliced<{ readonly size: number; readonly leaving: number }> {
+  const workers = new Map<string, number>();
+  let [size, leaving] = [0, Number.POSITIVE_INFINITY];
   for (const instance of service?.headers() ?? []) {
     if (slice.isOver()) yield;
     if (environmentOf(instance) !== environment) continue;
-    const server = serverOf(instance);
-    hasWorkers ||= server !== undefined;
-    if (servers.add(server ?? instance.registration.id).size > enough) break;
+    const server = leaving > 1 ? serverOf(instance) : undefined;
+    if (server === undefined) leaving = 1;
+    else workers.set(server, (workers.get(server) ?? 0) + 1);
+    if (++size - leaving >= minimum) break;
   }
-  return { size: servers.size, hasWorkers };
+  for (const count of workers.values()) leaving = Math.min(leaving, count);
+  return { size, leaving };
 }

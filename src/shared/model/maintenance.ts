@@ -35,6 +35,8 @@ export interface StoredMaintenance extends Maintenance {
   /** The runs of the holders `restart` and `node-restart`. A caller need not name its run, and cannot before feature level 11. */
   readonly run?: StoredRun | undefined;
   readonly nodeRun?: StoredRun | undefined;
+  /** True for a worker that an operator's drain has named. The other workers of its server only share that drain. */
+  readonly isNamed?: true | undefined;
 }
 
 export const defaultWeight = 100;
@@ -50,7 +52,7 @@ export function orDefault(maintenance: StoredMaintenance): StoredMaintenance | u
 
 /** Returns the settings as an instance stores them: in a fixed order, and without the fields that are not set. */
 export function storedMaintenance(settings: StoredMaintenance): StoredMaintenance | undefined {
-  const { draining, weight, reason, note, drainedAtMs, holders = [], run, nodeRun } = settings;
+  const { draining, weight, reason, note, drainedAtMs, holders = [], run, nodeRun, isNamed } = settings;
   const isImplied = holders.every((each) => each === 'operator' && !reason);
   return orDefault({
     draining,
@@ -61,6 +63,7 @@ export function storedMaintenance(settings: StoredMaintenance): StoredMaintenanc
     ...(!isImplied && { holders }),
     ...(run && holders.includes('restart') && { run }),
     ...(nodeRun && holders.includes('node-restart') && { nodeRun }),
+    ...(isNamed && holdersOf(settings).includes('operator') && { isNamed }),
   });
 }
 

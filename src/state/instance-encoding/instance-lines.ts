@@ -57,6 +57,7 @@ export function extrasOf({ checks, maintenance, leaderToken, presumed }: Instanc
     holders: maintenance?.holders,
     run: maintenance?.run,
     nodeRun: maintenance?.nodeRun,
+    isNamed: maintenance?.isNamed,
   };
   for (const field in extras) if (extras[field as keyof Extras] !== undefined) return extras;
   return undefined;
@@ -103,7 +104,7 @@ export function storedInstance<Known extends RegistrationHeader>(
   weight = defaultWeight,
 ): InstanceHeader<Known> {
   checkCounts(draining, weight);
-  const { checks, reason, note, drainedAtMs, holders, run, nodeRun } = extras ?? noExtras;
+  const { checks, reason, note, drainedAtMs, holders, run, nodeRun, isNamed } = extras ?? noExtras;
   if (drainedAtMs !== undefined) checkCounts(drainedAtMs);
   checkRun(run);
   checkRun(nodeRun);
@@ -124,7 +125,17 @@ export function storedInstance<Known extends RegistrationHeader>(
     revision: counts.revision,
     maintenance:
       extras || draining || weight !== defaultWeight
-        ? storedMaintenance({ draining: draining === 1, weight, reason, note, drainedAtMs, holders, run, nodeRun })
+        ? storedMaintenance({
+            draining: draining === 1,
+            weight,
+            reason,
+            note,
+            drainedAtMs,
+            holders,
+            run,
+            nodeRun,
+            isNamed,
+          })
         : undefined,
     checks,
   };
@@ -137,6 +148,7 @@ export function storedInstance<Known extends RegistrationHeader>(
     holders: _holders,
     run: _run,
     nodeRun: _nodeRun,
+    isNamed: _isNamed,
     ...others
   } = extras;
   const { leaderToken, presumed } = others;

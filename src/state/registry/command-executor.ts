@@ -135,9 +135,9 @@ export class CommandExecutor<Reader = unknown> {
     this.nodeInvitations = new NodeInvitationTable(this.tokens, catalog, this.locks.sessions);
     this.routine = new RoutineChanges(this, catalog, () => ({ actor: this.#actor, reason: this.#reason }));
     this.#instances = new LocalInstances(this, catalog, tombstones, this.#announce.bind(this));
-    this.#drains = new Drains(this, catalog, this.#instances.drains, (command, reason, isOfNode) => {
+    this.#drains = new Drains(this, catalog, this.#instances.drains, (command, reason, via) => {
       this.#reason = reason;
-      return this.#instances.drains.set(command, isOfNode);
+      return this.#instances.drains.set(command, via);
     });
     this.#supportedLevel = supportedLevel;
     const { copies, keys, locks } = this;

@@ -25,7 +25,7 @@ export const featureLevels: readonly string[] = [
   'followers that keep serving while their disk is slow, one winner among simultaneous claims of a node name, refusals of drains that also hold for a delayed copy of the request, runs of restarts with their successors, a guard for restarts after a short failure, a proof after a reboot, drains and weights that outlast an expiry, mass silences, external nodes, indexes of 32 bits in new clusters, tokens of nodes, updates of tokens, invitations for hosts',
   'snapshots that store instances in columns, rosters in snapshots, expected numbers of instances, and the end of the tokens of departed hosts',
   "the alignment of the members' rosters, limits in bytes for removed instances, and separate minimums for services with one native name",
-  "minimums that count servers, rosters that tell a drained instance from its dead predecessor, empty rosters that stay empty in a snapshot, one record in the history for the routine changes of a mass restart, a limit in bytes for lost locks, hashed names for services of Consul's API whose native names clash, the move to production of the stored instances with prod in their Meta, further environments, and tokens that read only some services",
+  "workers that drain together, minimums that omit dead ids, rosters that tell a drained instance from its dead predecessor, empty rosters that stay empty in a snapshot, one record in the history for the routine changes of a mass restart, a limit in bytes for lost locks, hashed names for services of Consul's API whose native names clash, the move to production of the stored instances with prod in their Meta, further environments, and tokens that read only some services",
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -131,7 +131,7 @@ export const refinedRostersLevel = 13;
 /** This level makes the guard of drains distinguish the services that share a native name. */
 export const spellingsLevel = 13;
 
-/** This level makes the guard of drains count servers, and not registrations. */
+/** This level drains the workers of a server together, and counts no dead id beside its successor. */
 export const serversLevel = 14;
 
 /** This level makes a service without a stored roster keep an empty one, instead of beginning again from the catalog. */

@@ -391,6 +391,7 @@ export class LocalInstances {
     if (departure) this.#tombstones.addDeparture(departure);
     this.#host.revision++;
     this.#announce(cause, instance, instance);
+    this.drains.afterRemoval(instance, cause);
   }
 }
 

@@ -45,6 +45,7 @@ export function maintenanceAfter(
     holders: featureLevel >= guardLevel ? others : undefined,
     run: previous?.run,
     nodeRun: previous?.nodeRun,
+    isNamed: previous?.isNamed,
   });
   const isSame =
     maintenance.draining === before.draining &&

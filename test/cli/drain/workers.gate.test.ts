@@ -1,8 +1,8 @@
 /** The restart of a server with workers, against a real registry. */
 
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { TooEarly } from '../../../src/cli/drain/held-back.ts';
-import { InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { HeldBack, TooEarly } from '../../../src/cli/drain/held-back.ts';
+import { drainInstance, InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
 import { findHeir } from '../../../src/cli/drain/succession.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
@@ -90,4 +90,43 @@ it('a restart waits, even without --wait, for the heartbeat that shows an instan
   await beat('b1');
   expect(await target.drain()).toBe('draining');
   await target.finish();
+});
+
+/** Runs a plain drain of the server a, whose every pause takes a second and ends with `meanwhile`. */
+function drainPlainly(min_up: number, meanwhile: () => Promise<void>) {
+  let nowMs = 0;
+  const facilities = {
+    ...client.calls.facilities,
+    monotonicMs: () => nowMs,
+    after(_delayMs: number, run: () => void) {
+      nowMs += 1_000;
+      void meanwhile().then(run);
+      return () => {};
+    },
+  };
+  return drainInstance(client, { name, id: 'a1', draining: true, min_up }, { facilities, report() {} });
+}
+
+describe.each([
+  ['an instance whose address another one has taken', undefined],
+  ['a worker whose server has got another one', 'b'],
+])('a plain drain that needs %s', (_title, server) => {
+  beforeEach(() => start('newer', 2, server));
+
+  it('passes after the heartbeat that shows it to be alive', async () => {
+    await beat('newer');
+    expect(await drainPlainly(2, () => beat('b1'))).toMatchObject({ draining: true });
+  });
+
+  it('is refused when that heartbeat is missed', async () => {
+    await expect(drainPlainly(2, async () => {})).rejects.toThrow(HeldBack);
+    expect(await draining()).toEqual([]);
+  });
+});
+
+it('a plain drain does not wait for an instance that it does not need', async () => {
+  await start('newer', 2);
+  const pause = vi.fn(async () => {});
+  expect(await drainPlainly(1, pause)).toMatchObject({ draining: true });
+  expect(pause).not.toHaveBeenCalled();
 });

@@ -48,7 +48,7 @@ function twoWorkers(earlier: readonly string[] = []): Promise<string[]> {
 
 async function expectOneServer([id = '']: readonly string[]): Promise<void> {
   const drain = { name: 'shop', id, draining: true };
-  await expect(client.setMaintenance(drain)).rejects.toThrow('The workers of one server count as one instance.');
+  await expect(client.setMaintenance(drain)).rejects.toThrow('All workers of a server leave together.');
   await client.setMaintenance({ ...drain, force: true });
   expect(await client.getInstances('shop')).toMatchObject([{ draining: true }, { draining: true }]);
   await client.setMaintenance({ ...drain, draining: false });

@@ -90,9 +90,10 @@ export class Operators {
   /** Runs `drain NAME ID`, and later `drain --undo`. */
   async drain(unit: Unit, forMs: number): Promise<void> {
     const { place, key } = unit;
+    const { facilities } = this.#client.calls;
     const asked = place.begin('drain');
     try {
-      await drainInstance(this.#client, { ...key, draining: true });
+      await drainInstance(this.#client, { ...key, draining: true }, { facilities, report() {} });
       this.onDrain(place, asked);
       if (place.answers && place.since(asked.fromMs, ['starting']).length === 0) place.begin('drained');
     } catch (error) {

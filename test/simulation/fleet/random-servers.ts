@@ -13,7 +13,10 @@ export function randomServers(random: SimulatedRandom): string {
     `${ownHealth} ids=new serve=yes`,
     `health=${random.pick(['heartbeats', 'heartbeats', 'both', 'probes', 'agent'])} balancer=yes`,
   ]);
-  const minUp = random.pick([1, hosts.length - 1, hosts.length - 1, Math.max(2, hosts.length - 1)]);
+  // Most minimums leave room for exactly one server, and some for none.
+  const workers = Number(/workers=(\d)/.exec(kind)?.[1] ?? 1);
+  const spareOne = (hosts.length - 1) * workers;
+  const minUp = random.pick([1, spareOne, spareOne - workers + 1, Math.max(workers + 1, spareOne)]);
   const replace = () => {
     const verb = kind.includes('workers')
       ? random.pick(['kill-worker', 'kill'])

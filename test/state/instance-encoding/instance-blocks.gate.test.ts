@@ -46,6 +46,7 @@ test('blocks and lines store every field of an instance', () => {
     holders: ['operator', 'restart', 'node-restart'],
     run: { id: 'a', startedAtMs: 19, dueAtMs: 20, aliveUntilMs: 21, holdMs: 0, tookOver: true },
     nodeRun: { id: 'b', startedAtMs: 22, dueAtMs: 23, aliveUntilMs: 0, holdMs: 24, hasBooted: true },
+    isNamed: true,
   };
   const checks = [{ id: 'alive', type: 'ttl', ttl: 5 }] as unknown as Registration['checks'];
   const full: Required<Instance> = {

@@ -140,7 +140,7 @@ async function changeInstance(call: Call, key: InstanceKey, io: CommandIo): Prom
   const { name, id } = plan.changes.draining === false ? await findHeir(client, key) : key;
   const update = { name, id, ...plan.changes, ...plan.request };
   const result = update.draining
-    ? await takeTurn(() => drainInstance(client, update), patience, surroundings)
+    ? await takeTurn(() => drainInstance(client, update, surroundings), patience, surroundings)
     : await client.setMaintenance(update);
   await call.print(result, `${name}/${id} ${describe(result)}`);
   if (result.draining) await warnIfLast(client, name, id, io);

@@ -5,7 +5,7 @@ import { TopN } from '../../../shared/base/top-n.ts';
 import { areOneService } from '../../../shared/model/consul/spellings.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
 import { environmentOf, minUpOf } from '../../../shared/model/drains/guard.ts';
-import { serverKey, serverOf } from '../../../shared/model/drains/servers.ts';
+import { serverKey } from '../../../shared/model/drains/servers.ts';
 import { unpackRegistration } from '../../../shared/model/instance-header.ts';
 import { membersService } from '../../../shared/model/members-service.ts';
 import { isNodeInstance, standsForNodes } from '../../../shared/model/nodes/nodes.ts';
@@ -23,8 +23,8 @@ export interface Tally {
   draining: number;
   /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
   counting: number;
-  /** The servers of the workers that have been counted. It exists only while a service with a minimum is counted. */
-  servers?: Set<string> | undefined;
+  /** Whether an instance that declares a minimum may be a worker, whose drain would take several instances. */
+  mayHaveWorkers: boolean;
   unknown: number;
   /** The ids of those unknown instances that wait for the first result of a check. */
   readonly unchecked: Set<string>;
@@ -60,6 +60,7 @@ export function emptyTally(): Tally {
     unknown: 0,
     terminating: 0,
     counting: 0,
+    mayHaveWorkers: false,
     unchecked: new Set(),
     drained: null,
     minUp: 0,
@@ -87,7 +88,7 @@ export function isPlainlyUp(service: ListedService): boolean {
 
 function isKnownToHaveSpare(service: ListedService): boolean {
   const tallies = cachedTallies(service);
-  return !!tallies && [...tallies.values()].every(({ counting, minUp }) => counting > minUp);
+  return !!tallies && [...tallies.values()].every((tally) => tally.counting > tally.minUp && !tally.mayHaveWorkers);
 }
 
 function cachedTallies(service: ListedService): Tallies | undefined {
@@ -95,9 +96,6 @@ function cachedTallies(service: ListedService): Tallies | undefined {
   const known = size >= minCachedSize ? cache.get(service) : undefined;
   return known?.revision === revision && known.size === size ? known.tallies : undefined;
 }
-
-const firstTallyOf = ({ declaresMinimum }: ListedService): Tally =>
-  Object.assign(emptyTally(), { servers: declaresMinimum ? new Set<string>() : undefined });
 
 export function* tallying(service: ListedService): Sliced<Tallies> {
   const { revision, size } = service;
@@ -110,7 +108,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
-      tally = firstTallyOf(service);
+      tally = emptyTally();
       tallies.set(environment, tally);
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
@@ -122,7 +120,6 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     if (slice.isOver()) yield;
   }
   for (const [environment, tally] of tallies) {
-    tally.servers = undefined;
     if (plain.has(tally) || service.name === membersService) continue;
     if (tally.serving + tally.draining + tally.unknown === 0) continue;
     tally.unserved = yield* findingUnserved(service, environment);
@@ -133,7 +130,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
 
 type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined }> | undefined;
 
-type Minimum = Pick<Tally, 'minUp' | 'counting' | 'servers'>;
+type Minimum = Pick<Tally, 'minUp' | 'counting'>;
 
 /** Returns for each environment the spelling with the fewest spare instances. The verdict states the minimum of that one. */
 function* findingTightest(service: ListedService): Sliced<Tightest> {
@@ -142,7 +139,7 @@ function* findingTightest(service: ListedService): Sliced<Tightest> {
   for (const instance of service.headers()) {
     const [environment, spelling] = [environmentOf(instance), instance.registration.consulName];
     const key = `${environment} ${spelling ?? ''}`;
-    const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0, size: 0, servers: new Set() };
+    const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0, size: 0 };
     groups.set(key, group);
     group.size++;
     countForMinimum(instance, group);
@@ -162,20 +159,16 @@ function* findingTightest(service: ListedService): Sliced<Tightest> {
 function countForMinimum(instance: Row, minimum: Minimum): void {
   const { serves, countsTowardsMinimum } = standingOf(instance);
   minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
-  if (!countsTowardsMinimum && !(serves && instance.presumed && conditionOf(instance).health === 'presumed')) return;
-  // Most instances are no workers, and their text shows that without parsing.
-  const { middle, end } = instance.registration;
-  const server = minimum.servers && (end.includes(serverKey) || middle.includes(serverKey)) && serverOf(instance);
-  if (server && minimum.servers?.has(server)) return;
-  if (server) minimum.servers?.add(server);
-  minimum.counting++;
+  if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))
+    minimum.counting++;
 }
 
 function count(instance: Row, tally: Tally, tightest: Tightest): void {
   const only = tightest?.get(environmentOf(instance));
   if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally);
   const { registration, maintenance } = instance;
-  const { name, id } = registration;
+  const { name, id, middle, end } = registration;
+  if (tally.minUp > 0) tally.mayHaveWorkers ||= end.includes(serverKey) || middle.includes(serverKey);
   const { serves, hasFailed } = standingOf(instance);
   if (instance.leaderToken !== undefined) tally.hasLeader = true;
   if (serves && registration.candidate)

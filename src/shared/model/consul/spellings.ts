@@ -32,7 +32,6 @@ export interface SpelledGroup {
   readonly spelling: string | undefined;
   /** The greatest minimum that they declare, or 0. */
   readonly minUp: number;
-  /** The number of their servers. */
   readonly size: number;
 }
 

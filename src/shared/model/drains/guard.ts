@@ -29,8 +29,8 @@ const maxLabelCharacters = 80;
 /** No watch reports the heartbeat with which a replaced instance counts again, so a waiting drain asks this often. */
 const replacedRetrySeconds = 2;
 
-/** What a minimum counts. The state machine counts registrations below feature level 14. */
-export type CountedUnit = 'servers' | 'registrations';
+/** What leaves with a drain. Below feature level 14, the state machine knows only registrations. */
+export type DrainedUnit = 'servers' | 'registrations';
 
 /** An instance is `replaced` if it has sent no heartbeat since another one took its address. */
 export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown' | 'replaced';
@@ -42,17 +42,14 @@ export interface UncountedInstance {
   readonly since?: string | undefined;
 }
 
-/**
- * Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. In its lists and
- * numbers, one worker stands for all workers of its server.
- */
+/** Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. */
 export interface Shortfall {
   readonly service: string;
   readonly environment: Environment;
   readonly min_up: number;
   /** The number of the service's local instances in the environment, including those that were to be drained. */
   readonly instances: number;
-  /** True if several workers have counted as one instance, and absent otherwise. */
+  /** True if several workers of one server would leave together, and absent otherwise. */
   readonly has_workers?: boolean;
   /** The ids of the instances that would remain up. */
   readonly counting: readonly string[];
@@ -122,7 +119,7 @@ export function shortfallOf(
   instances: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
-  unit: CountedUnit = 'servers',
+  unit: DrainedUnit = 'servers',
 ): Shortfall | null {
   const drained = new Set(ids);
   const local = instances.filter(isLocal);
@@ -163,18 +160,17 @@ export function countOf(
   listed: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
-  unit: CountedUnit = 'servers',
+  unit: DrainedUnit = 'servers',
 ): Shortfall {
   const environment = subject.metadata.environment ?? assumedEnvironment;
   const alike = spelledLike(subject, listed);
   const minimum = Math.max(minimumIn(environment, requested), minimumOf(alike, environment));
   const instances = unit === 'servers' && countTogether(listed, environment, requested) ? listed : alike;
   const local = instances.filter((each) => isLocalIn(each, environment));
-  const all = unit === 'servers' ? serversOf(local) : local.map((each) => ({ instances: [each], isReplaced: false }));
+  const all: readonly Unit[] = unit === 'servers' ? serversOf(local) : local.map((each) => ({ instances: [each] }));
   const drained = new Set(ids);
-  const others = all
-    .filter((server) => !server.instances.some((each) => drained.has(registrationOf(each).id)))
-    .map(judged);
+  const leaves = (server: Unit): boolean => server.instances.some((each) => drained.has(registrationOf(each).id));
+  const others = all.filter((server) => !leaves(server)).flatMap(judged);
   const counting = others.filter(({ why }) => why === null);
   const uncounted = others.filter(({ why }) => why !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
@@ -186,8 +182,8 @@ export function countOf(
     service: subject.name,
     environment,
     min_up: minimum,
-    instances: all.length,
-    ...(all.length < local.length && { has_workers: true }),
+    instances: local.length,
+    ...(all.some((server) => server.instances.length > 1 && leaves(server)) && { has_workers: true }),
     counting: firstCounting.map(({ id }) => id),
     counting_total: counting.length,
     not_counting: firstUncounted.map(asUncounted),
@@ -205,24 +201,27 @@ function countTogether(listed: readonly AnyInstance[], environment: Environment,
   if (spellings.length !== 2) return false;
   const groups = spellings.map((spelling) => {
     const alike = local.filter(({ consul_name }) => consul_name === spelling);
-    return { spelling, minUp: minimumOf(alike, environment), size: serversOf(alike).length };
+    return { spelling, minUp: minimumOf(alike, environment), size: alike.length };
   });
   return areOneService(groups, requested);
 }
 
-/** The instance that stands for a server, and why the server does not count. */
+/** The instances that leave together. */
+type Unit = Pick<Server<AnyInstance>, 'instances'> & { readonly isReplaced?: boolean };
+
+/** An instance, and why it does not count. */
 interface Judged {
   readonly id: string;
   readonly instance: AnyInstance;
   readonly why: WhyNotCounted | null;
 }
 
-/** A server counts if one of its workers does. */
-function judged({ instances, isReplaced }: Server<AnyInstance>): Judged {
-  const best = instances
-    .map((instance) => ({ id: registrationOf(instance).id, instance, why: whyNotCounted(instance) }))
-    .reduce((one, other) => ((Number(!!one.why) - Number(!!other.why) || byId(one, other)) < 0 ? one : other));
-  return isReplaced && best.why === null ? { ...best, why: 'replaced' } : best;
+function judged({ instances, isReplaced }: Unit): Judged[] {
+  return instances.map((instance) => ({
+    id: registrationOf(instance).id,
+    instance,
+    why: whyNotCounted(instance) ?? (isReplaced ? 'replaced' : null),
+  }));
 }
 
 function registrationOf(instance: AnyInstance): RegistrationHeader {
@@ -239,8 +238,8 @@ function isLocalIn(instance: AnyInstance, environment: Environment): boolean {
 
 const byId = (one: Judged, other: Judged): number => (one.id < other.id ? -1 : 1);
 
-function firstById(servers: readonly Judged[]): Judged[] {
-  return servers.toSorted(byId).slice(0, maxNamedInstances);
+function firstById(instances: readonly Judged[]): Judged[] {
+  return instances.toSorted(byId).slice(0, maxNamedInstances);
 }
 
 function asUncounted({ id, instance, why: known }: Judged): UncountedInstance {

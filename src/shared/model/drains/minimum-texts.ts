@@ -13,6 +13,6 @@ export function minUpProblem(metadata: Metadata): string | null {
 /** Returns a phrase such as "1 serving, min_up is 2" if fewer instances serve than the minimum asks for. */
 export function belowMinimumText({ serving, counting = serving, min_up = 0 }: EnvironmentVerdict): string | null {
   if (counting >= min_up) return null;
-  // An instance with a warning does not count, and the workers of one server count once.
+  // An instance with a warning does not count.
   return `${serving} serving${counting < serving ? ` and counted as ${counting}` : ''}, min_up is ${min_up}`;
 }

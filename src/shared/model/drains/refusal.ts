@@ -16,7 +16,7 @@ export function shortfallText(shortfall: Shortfall): string {
   const more = not_counting_total - named.length;
   return [
     `${service} needs ${needed}${place}, and ${remaining(shortfall)} would remain.`,
-    ...(shortfall.has_workers ? ['The workers of one server count as one instance.'] : []),
+    ...(shortfall.has_workers ? ['All workers of a server leave together.'] : []),
     ...named.map((each) => uncountedText(each, shortfall)),
     ...(more > 0 ? [`${more} more ${more === 1 ? 'instance does' : 'instances do'} not count.`] : []),
     ...(failing
@@ -30,10 +30,12 @@ export function tooFewInstances(shortfall: Shortfall): RegistryError {
   return new RegistryError('too_few_instances', message, { details: { ...shortfall } });
 }
 
-function fixOf({ service, instances, impossible, running, failing, retry_in }: Shortfall): string {
+function fixOf({ service, instances, has_workers, impossible, running, failing, retry_in }: Shortfall): string {
   if (running) return `Try again when that run has ended. If it has died, a new run can take over in ${retry_in} s.`;
   if (failing) return `If it stays down, try again in ${retry_in} s.`;
   if (!impossible) return 'Try again when more instances are up.';
+  if (has_workers)
+    return 'If another server is restarting, try again when it is back. Otherwise start one first, or lower min_up.';
   return `${service} has only ${instances} registered ${instances === 1 ? 'instance' : 'instances'} at the moment. If another instance is restarting, try again when it is back. Otherwise start one first.`;
 }
 

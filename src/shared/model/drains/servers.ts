@@ -1,6 +1,6 @@
 /**
- * A minimum counts servers, and not registrations. The workers of one server register separately, and a killed process stays
- * listed beside its successor. The state machine uses these rules, so a change needs a feature level.
+ * Finds the servers behind the registrations. The workers of one server register separately but stop together, and a killed
+ * process stays listed beside its successor. The state machine uses these rules, so a change needs a feature level.
  */
 
 import { needsHeartbeats } from '../checks/checks.ts';
@@ -17,7 +17,9 @@ type Listed = InstanceHeader | InstanceRecord;
 export interface Server<Each> {
   /** The only instance of the server, or its workers. */
   readonly instances: readonly Each[];
-  /** True if the server has sent no heartbeat since another one took its address, and so is probably dead. */
+  /** True if the server has sent no heartbeat since another one took its address. Its next heartbeat can refute that. */
+  readonly isSuspected: boolean;
+  /** True if the suspicion is strong enough to refuse a drain that cannot wait for the next heartbeat. */
   readonly isReplaced: boolean;
 }
 
@@ -26,6 +28,7 @@ interface Life<Each> {
   readonly instances: Each[];
   fromMs: number;
   untilMs: number;
+  hasSentHeartbeat: boolean;
   /** Whether the server has shown that it is more than a fresh registration, by a heartbeat or by the mark of `serve`. */
   isEstablished: boolean;
 }
@@ -59,7 +62,7 @@ export function serversOf<Each extends Listed>(instances: readonly Each[]): Serv
     const server = serverOf(located);
     let life = server === undefined ? undefined : ofWorkers.get(server);
     if (!life) {
-      life = { instances: [], fromMs, untilMs, isEstablished: false };
+      life = { instances: [], fromMs, untilMs, hasSentHeartbeat: false, isEstablished: false };
       if (server !== undefined) ofWorkers.set(server, life);
       const site = siteOf(located);
       if (!bySite.get(site)?.push(life)) bySite.set(site, [life]);
@@ -67,14 +70,17 @@ export function serversOf<Each extends Listed>(instances: readonly Each[]): Serv
     life.instances.push(instance);
     life.fromMs = Math.min(life.fromMs, fromMs);
     life.untilMs = Math.max(life.untilMs, untilMs);
-    life.isEstablished ||= untilMs > fromMs || markOf(located.metadata) !== undefined;
+    life.hasSentHeartbeat ||= untilMs > fromMs;
+    life.isEstablished ||= life.hasSentHeartbeat || markOf(located.metadata) !== undefined;
   }
   return [...bySite].flatMap(([site, lives]) => {
     const successor = site === undefined ? undefined : successorAmong(lives);
-    return lives.map((life) => ({
-      instances: life.instances,
-      isReplaced: successor !== undefined && life !== successor && life.instances.every(sendsHeartbeats),
-    }));
+    // Peers that have started together, such as workers without `serverKey`, send their first heartbeats in any order.
+    const isEvident = !!successor?.isEstablished && lives.some((life) => life !== successor && life.hasSentHeartbeat);
+    return lives.map((life) => {
+      const isSuspected = successor !== undefined && life !== successor && life.instances.every(sendsHeartbeats);
+      return { instances: life.instances, isSuspected, isReplaced: isSuspected && isEvident };
+    });
   });
 }
 

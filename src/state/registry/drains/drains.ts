@@ -19,14 +19,14 @@ import type { Row } from '../catalog/rows.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel, spellingsLevel } from '../levels.ts';
 import { shortfallOfDepartures } from './departures.ts';
-import type { InstanceDrains, Restarting } from './instance-drains.ts';
+import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
 import { heldBy, type Now, shortfallFor, unitAt } from './turns.ts';
 
 type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer'>;
 
 /** Changes one instance, and records `reason` with the event. */
-type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
+type Write = (command: SetMaintenanceCommand, reason: string | undefined, via?: Via) => CommandResult;
 
 /**
  * Applies the commands that drain instances. The count and the change are part of one log entry, so two drains cannot both
@@ -63,7 +63,10 @@ export class Drains {
     let result: CommandResult = notListed;
     let revision = 0;
     for (const id of ids) {
-      const written = this.#write(id === command.id ? command : { ...command, id, weight: undefined }, reason);
+      const written =
+        id === command.id
+          ? this.#write(command, reason)
+          : this.#write({ ...command, id, weight: undefined }, reason, 'server');
       if (written.type === 'maintenance') revision = Math.max(revision, written.revision);
       if (id === command.id) result = written;
     }
@@ -152,7 +155,7 @@ export class Drains {
     let revision = 0;
     for (const { name, id } of instances) {
       const update = { type: 'set-maintenance', name, id, draining, holder, reason, note, restart, run } as const;
-      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), true);
+      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), 'node');
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }
     return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };

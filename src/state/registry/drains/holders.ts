@@ -56,6 +56,7 @@ export function heldOnlyBy(stored: StoredMaintenance, holders: readonly DrainHol
     holders: others,
     run: stored.run,
     nodeRun: stored.nodeRun,
+    isNamed: stored.isNamed,
   });
 }
 

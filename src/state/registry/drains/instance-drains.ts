@@ -33,6 +33,9 @@ export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata
   readonly removedAtMs?: number;
 }
 
+/** How a command reaches an instance that it does not name. */
+export type Via = 'node' | 'server';
+
 type Host = Now & { revision: number };
 
 /** Lists the next version of an instance, and records the event. */
@@ -52,18 +55,21 @@ export class InstanceDrains {
     this.#replace = replace;
   }
 
-  /** The caller has asked the guard. @param isOfNode true if the command is part of the drain of a node */
-  set(command: SetMaintenanceCommand, isOfNode = false): CommandResult {
+  /** The caller has asked the guard. */
+  set(command: SetMaintenanceCommand, via?: Via): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return this.#setOfRemoved(command);
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
-    const scope = isOfNode ? 'node' : isApart ? 'hosted' : 'instance';
-    const { stored: next, isChanged } = this.#after(command, previous.maintenance, scope);
+    const scope = via === 'node' ? 'node' : isApart ? 'hosted' : 'instance';
+    const { stored: after, isChanged } = this.#after(command, previous.maintenance, scope);
+    const isNamed =
+      !via && command.draining && holderOf(command, scope) === 'operator' && this.#isWorker(previous.registration);
+    const next = isNamed && after ? storedMaintenance({ ...after, isNamed }) : after;
     const stored = command.run?.step === 'renew' ? next : this.#withServer(previous, this.#withSharing(previous, next));
     const { draining, weight } = stored ?? inService;
     if (isChanged) this.#store(previous, stored);
     // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
-    else if (command.run) this.#catalog.replace(previous, { ...previous, maintenance: stored });
+    else if (command.run || isNamed) this.#catalog.replace(previous, { ...previous, maintenance: stored });
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
   }
 
@@ -237,7 +243,7 @@ export class InstanceDrains {
     // The listed workers keep the run, so the workers that have left need not.
     for (const each of this.restartingOf(name))
       if (each.removedAtMs !== undefined && isOfSameServer(drain?.run, each.settings.run)) this.#retire(each);
-    return withDrain(own && heldOnlyBy(own, []), drain);
+    return withDrain(own && heldOnlyBy(own, []), drain && { ...drain, isNamed: own?.isNamed });
   }
 
   /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
@@ -262,6 +268,19 @@ export class InstanceDrains {
     if (!tombstone) return;
     const { drain: _drain, kept: _kept, ...plain } = tombstone;
     this.#bury(plain);
+  }
+
+  /**
+   * A plain drain ends when its instance leaves, so the other workers return to traffic when no named worker is left.
+   * Workers that have fallen silent together with it keep the drain, as one process would until it returns.
+   */
+  afterRemoval({ registration, maintenance }: Instance, cause: Tombstone['cause']): void {
+    if (!maintenance?.isNamed || holdersOf(drainAfterRemoval(maintenance)).includes('operator')) return;
+    const workers = this.#workersBeside(registration);
+    if (workers.some((each) => each.maintenance?.isNamed)) return;
+    if (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) return;
+    for (const each of workers)
+      if (holdersOf(each.maintenance).includes('operator')) this.#store(each, without(each.maintenance, 'operator'));
   }
 
   /** Ends the drains that wait for a sign of life. */

@@ -1,8 +1,8 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/model/drains/guard.ts`. */
 
 import {
-  type CountedUnit,
   countOf,
+  type DrainedUnit,
   isGuarded,
   type Shortfall,
   shortfallOf,
@@ -19,7 +19,7 @@ import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
 
-export const unitAt = ({ featureLevel }: Now): CountedUnit =>
+export const unitAt = ({ featureLevel }: Now): DrainedUnit =>
   featureLevel >= serversLevel ? 'servers' : 'registrations';
 
 /** @param listed all instances of one service */

@@ -26,14 +26,19 @@ const register = (name: string, host: number, more = {}) =>
 
 const problemsOf = async (name: string) => (await client.overview()).problems.filter(({ service }) => service === name);
 
-test('instances behind a load balancer keep a minimum, and the workers of one server do not', async () => {
-  for (const _ of [1, 2]) await register('balanced', 1);
-  expect(await problemsOf('balanced')).toEqual([]);
-  for (const _ of [1, 2, 3]) await register('shop', 1, { manifest_server: 'a' });
+test('each worker counts, and the reports say if the minimum cannot spare a whole server', async () => {
+  const reports = async () => JSON.stringify([await client.why('shop'), await client.overview()]);
+  const blocks = /shop needs 8 instances up, and the 4 workers of a server leave together, which blocks every drain/g;
+  const start = async (host: number, count: number) => {
+    for (let worker = 0; worker < count; worker++) await register('shop', host, { min_up: 8, manifest_server: 'a' });
+  };
+  await start(1, 4);
   expect(await problemsOf('shop')).toMatchObject([{ kind: 'below_minimum' }]);
-  expect(JSON.stringify(await client.why('shop'))).toContain('and has 1 if the workers of each server count once');
-  await register('shop', 2, { manifest_server: 'b' });
+  await start(2, 6);
   expect(await problemsOf('shop')).toEqual([]);
+  for (const _ of ['counted', 'cached']) expect((await reports()).match(blocks)?.length).toBeGreaterThan(1);
+  await start(3, 4);
+  expect(await reports()).not.toContain('blocks every drain');
 });
 
 test('a service that moves to its native name is not below its minimum', async () => {

@@ -32,7 +32,7 @@ export class MinimumKept {
   /** Judges a guarded restart that is about to stop the process of a place. */
   judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed, followsFailedRestart }: Stop): void {
     const { truth, story } = this.#fleet;
-    const { label, minUp } = place.service;
+    const { label, minUp, workers } = place.service;
     this.#stoppedAtMs.set(place, truth.nowMs);
     const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
     const isRepair = wasDrained || (hadFailed && !followsFailedRestart && (!place.answers || hasFailedProbes));
@@ -43,7 +43,7 @@ export class MinimumKept {
     const places = truth.placesOf(label);
     const reported = new Hearing(this.#fleet, place.service).failing();
     const counts = (each: Place) => (each.answers && !reported.includes(each)) || this.#isExcused(each);
-    const others = places.filter((each) => each !== place && counts(each)).length;
+    const others = places.filter((each) => each !== place && counts(each)).length * workers;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
     story.expect(isReboot ? '3-reboot-below-minimum' : '3-restart-below-minimum', others >= minUp, stop);
     if (!program || (program.startMs < Infinity && program.livesMs >= Math.max(proofMs, stayUpMs))) return;
@@ -51,17 +51,17 @@ export class MinimumKept {
     this.#reached.set(program, reached);
     const count = [...reached].filter((each) => each === place || each.installed.at(-1)?.program === program).length;
     const spread = `a bad release reaches ${count} of the ${places.length} hosts of ${label}, whose minimum is ${minUp}`;
-    story.expect('3-bad-release-spreads', count <= places.length - minUp, spread);
+    story.expect('3-bad-release-spreads', (places.length - count) * workers >= minUp, spread);
   }
 
-  /** Judges a plain drain that the registry has granted. Each place is one server, whatever its number of ids. */
+  /** Judges a plain drain that the registry has granted. A place counts with its workers, whatever its number of ids. */
   judgeDrain(place: Place, asked: Spell): void {
     const { truth, story } = this.#fleet;
-    const { label, minUp } = place.service;
+    const { label, minUp, workers } = place.service;
     if (minUp === 0 || !this.#isSurelyInUse(place, asked)) return;
     const counts = (each: Place) => (each.answers ? !each.has('drained') : this.#isExcused(each));
-    const others = truth.placesOf(label).filter((each) => each !== place && counts(each)).length;
-    const message = `${place.label} is drained while ${others} other servers serve, and the minimum is ${minUp}`;
+    const others = truth.placesOf(label).filter((each) => each !== place && counts(each)).length * workers;
+    const message = `${place.label} is drained while ${others} others serve, and the minimum is ${minUp}`;
     story.expect('3-drain-below-minimum', others >= minUp, message);
   }
 

@@ -41,7 +41,8 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   const places = units.map(({ place }) => place);
   const service = places[0]?.service;
   const isGivenUp = habits.interruptMs < Infinity && habits.repeatMs === Infinity;
-  if (!service || isBad(program) || isGivenUp || !isAlone || places.length <= service.minUp) return;
+  if (!service || isBad(program) || isGivenUp || !isAlone) return;
+  if ((places.length - 1) * service.workers < service.minUp) return;
   const startMs = truth.nowMs;
   const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
   const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);

@@ -150,8 +150,9 @@ export class TroubleReported {
     const isEmpty = most === 0 && !places.some((place) => place.has('starting'));
     if (isEmpty && usual.least > 0 && this.#service.minUp > 0) return 'empty-minimum';
     if (failed.length > replaced) return 'loss';
+    const { workers, minUp } = this.#service;
     const warned = serving.filter((place) => isKnown(truth, place, ['warning'])).length;
-    if (usual.least > 0 && most - warned < this.#service.minUp) return 'minimum';
+    if (usual.least > 0 && (most - warned) * workers < minUp) return 'minimum';
     return places.some((place) => this.#keepsCrashing(place)) ? 'crashes' : undefined;
   }
 

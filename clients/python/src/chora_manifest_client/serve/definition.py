@@ -27,7 +27,7 @@ POLL_SECONDS = 0.05
 #: The time between two searches for a route to a member.
 ROUTE_SECONDS = 1.0
 
-#: The workers of one server have the same text under this key of the metadata, so that a minimum counts them once.
+#: The workers of one server have the same text under this key of the metadata, so that they drain together.
 SERVER_KEY = "manifest_server"
 
 

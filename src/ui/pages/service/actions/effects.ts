@@ -69,7 +69,7 @@ function effectsOfLeaving(
   const after = kind === 'drain' ? [...others, ...leaving.map((each) => ({ ...each, draining: true }))] : others;
   return [
     ...(leaving.length > 1 ? [{ text: `All ${leaving.length} workers of this server drain together.` }] : []),
-    // A server that loses one of its workers still counts.
+    // The guard takes all workers of a server away, so it says nothing about the deregistration of one.
     ...(kind === 'drain' || !workers.some(isServing) ? minimumAfter(kind, instance, listed) : []),
     ...remainderOf(instance, others),
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
