@@ -1,10 +1,9 @@
 /**
  * A default id depends only on the position of an entry in its file, so it can meet an instance that the file does not mean.
- * An entry without an id therefore replaces an instance only if it continues that instance: it keeps either the address, or
- * the heartbeats and every lookup of the instance. It always keeps the environment.
+ * An entry without an id therefore never replaces the instance of another environment. Within one environment, nothing tells
+ * an edited entry from that of another file, so a replacement that ends a lookup gets a warning.
  */
 
-import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
 import { isFurther, isPreview, longName } from '../../shared/model/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../shared/model/records.ts';
 import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
@@ -26,33 +25,55 @@ export function firstDefaultId(name: string, environment: unknown): string {
 const hasDefaultId = ({ name, id, metadata }: Wanted): boolean =>
   [id, id.replace(/-\d+$/, '')].includes(firstDefaultId(name, metadata.environment));
 
-/** An edit can give an instance its first environment. */
-const isEditOf = (entry: Findable, before: Findable): boolean =>
-  sharesAddress(entry, before) && environmentsOf(before).every((each) => environmentsOf(entry).includes(each));
+/** An edit can give an instance its first environment, or remove the tag of an environment. It cannot exchange the two. */
+function isEditOf(entry: Findable, before: Findable): boolean {
+  const [from, to] = [environmentsOf(before), environmentsOf(entry)];
+  const losesOnlyTags = !before.metadata.environment && to.every((each) => from.includes(each));
+  return sharesAddress(entry, before) && (losesOnlyTags || from.every((each) => to.includes(each)));
+}
+
+const namesOf = (instance: Findable): string => [...environmentsOf(instance), ...environmentPartsOf(instance)].join();
+
+/** Whether the entries have only changed their positions in the file. */
+const isHandedOver = (before: Findable, siblings: readonly Findable[]): boolean =>
+  siblings.some((other) => sharesAddress(other, before) && placeOf(other) === placeOf(before));
 
 /**
  * Why an entry without an id must not replace the instance that has its default id, or `undefined` if it may.
  * @param siblings all entries of the service, one of which can take over the instance's address
  */
 export function replacementRefusal(entry: Wanted, before: Findable, siblings: readonly Findable[]): string | undefined {
-  if (isEditOf(entry, before)) return undefined;
+  if (isEditOf(entry, before) || placeOf(before) === placeOf(entry)) return undefined;
+  const hasOnlyLabels = !entry.metadata.environment && !before.metadata.environment;
+  // An instance without an environment already serves production.
+  const isLabelled = namesOf(before) === '' && namesOf(entry) === 'production';
+  if (hasOnlyLabels && (isLabelled || isHandedOver(before, siblings))) return undefined;
   const { id } = entry;
-  if (placeOf(before) !== placeOf(entry)) {
-    const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
-    const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));
-    return (
-      `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(entry)}. ` +
-      `Add "id: ${ownId}" for a separate instance${cannotMove ? '' : `, or "id: ${id}" to move this one`}.`
-    );
-  }
-  const kept = new Set(lookupsOf(entry));
-  const lost = lookupsOf(before).find((lookup) => !kept.has(lookup));
-  const losesHeartbeats = needsHeartbeats(before) && !needsHeartbeats(entry);
-  if ((lost === undefined && !losesHeartbeats) || siblings.some((other) => isEditOf(other, before))) return undefined;
-  const trait = lost === undefined ? 'has a TTL check' : `lookups find by ${lost}`;
+  const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
+  const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));
   return (
-    `The entry has no id, and would replace an instance with another address, which ${trait}. ` +
-    `Add a new id for a separate instance, or "id: ${id}" to replace this one.`
+    `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(entry)}. ` +
+    `Add "id: ${ownId}" for a separate instance${cannotMove ? '' : `, or "id: ${id}" to move this one`}.`
+  );
+}
+
+/**
+ * Says which lookups end if an entry without an id replaces an instance.
+ * @param remaining the instances of the service after `apply`
+ */
+export function replacementWarning(
+  entry: Findable,
+  before: Findable,
+  remaining: readonly Findable[],
+): string | undefined {
+  if (sharesAddress(entry, before)) return moveWarning(entry, before) ?? lostTagsWarning(before, remaining);
+  if (isHandedOver(before, remaining)) return lostTagsWarning(before, remaining);
+  const kept = new Set(lookupsOf(entry));
+  const lost = lookupsOf(before).filter((lookup) => !kept.has(lookup));
+  if (lost.length === 0) return undefined;
+  return (
+    `The entry has no id, and replaces the instance at ${Object.values(before.interfaces)[0]}, which lookups found by ` +
+    `${lost.join(', ')}. If that is a separate instance, give each entry its own id, and apply both again.`
   );
 }
 
@@ -116,7 +137,7 @@ export function moveWarning(entry: Findable, before: Findable): string | undefin
  * Tags are names in DNS, so an edit without an id says if it ends one.
  * @param remaining the instances of the service after `apply`
  */
-export function lostTagsWarning(before: Findable, remaining: readonly Findable[]): string | undefined {
+function lostTagsWarning(before: Findable, remaining: readonly Findable[]): string | undefined {
   const isFound = (tag: string) =>
     remaining.some(({ metadata: { tags, environment } }) => tags?.includes(tag) || environment === tag);
   const lost = before.metadata.tags?.filter((tag) => !isFound(tag)) ?? [];

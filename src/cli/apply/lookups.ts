@@ -3,7 +3,7 @@
 import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
 import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
 import { endpointOf } from '../../shared/model/endpoints.ts';
-import { environmentOfWord, longName } from '../../shared/model/environment-names.ts';
+import { environmentOfWord, isFurther, longName } from '../../shared/model/environment-names.ts';
 import type { Registration } from '../../shared/model/records.ts';
 import { namesEnvironment } from '../../shared/model/selector/selector.ts';
 
@@ -36,13 +36,22 @@ export function environmentsOf({ metadata: { environment, tags = [] } }: Findabl
   return environment ? [environment] : [...new Set(tags.filter(namesEnvironment).map(longName))].sort();
 }
 
-/** Returns the tags that name a part of the instance's environment, such as `qa`. */
-export function environmentPartsOf({ metadata: { environment, tags = [] } }: Findable): readonly string[] {
+/** Returns the other names that the instance gives to its environment, such as the tag `qa`, or the text under the key `env`. */
+export function environmentPartsOf(instance: Findable): readonly string[] {
+  const { environment, tags = [] } = instance.metadata;
   const isPart = (tag: string) => {
     const meant = environmentOfWord(tag);
     return meant !== undefined && meant === (environment ?? meant) && !namesEnvironment(tag);
   };
-  return [...new Set(tags.filter(isPart))].sort();
+  const stated = environment ? [] : statedNamesOf(instance).filter((each) => !environmentsOf(instance).includes(each));
+  return [...new Set([...tags.filter(isPart), ...stated])].sort();
+}
+
+/** These names have no effect in the registry, but they show which environment the author of a file means. */
+function statedNamesOf({ metadata: { tags = [], ...others } }: Findable): readonly string[] {
+  const texts = [...tags, ...Object.entries(others).map(([key, value]) => `${key}=${value}`)];
+  const named = texts.flatMap((text) => /^env(?:ironment)?[=:-](.+)$/i.exec(text)?.[1] ?? []);
+  return [...named, ...tags.filter(isFurther)].map((each) => longName(each.toLowerCase()));
 }
 
 /** Names the environment of an instance in a message, such as `staging (qa)`. */

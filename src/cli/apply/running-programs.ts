@@ -2,6 +2,7 @@
 
 import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
+import { sharesAddress } from './lookups.ts';
 import { updateFor } from './read-records.ts';
 import type { FileEntry } from './services-file.ts';
 
@@ -17,6 +18,8 @@ export function withLease(entry: FileEntry, before: InstanceRecord | undefined):
 /** Why an entry must not change the instance of a program, or `undefined` if an update can carry it out. */
 export function leaseRefusal(entry: FileEntry, before: InstanceRecord): string | undefined {
   if (before.permanent || (!entry.hasDefaultId && updateFor(entry, before))) return undefined;
+  // Without heartbeats, only its checks show the health of an instance, as they do for a permanent one.
+  if (!needsHeartbeats(before) && (!entry.hasDefaultId || sharesAddress(entry.complete, before))) return undefined;
   return (
     'A program has registered this instance, and the entry would end its lease. Give the entry another id, or deregister ' +
     'the instance first. To change only its version, interfaces or metadata, use "update".'

@@ -1,7 +1,7 @@
 /**
- * The rule of `apply`: it takes nothing from another owner, and drops nothing silently. An entry that would take a lookup from
- * an instance that it does not name, or the lease from a program, is refused before the first write. A field that cannot
- * take effect gets a warning.
+ * The rule of `apply`: it takes nothing from another owner, and drops nothing silently. An entry that would take an instance
+ * from another environment, or the lease from a program, is refused before the first write. A lookup that ends, and a field
+ * that cannot take effect, get a warning.
  */
 
 import { warnOnce } from '../../client/calls/warnings.ts';
@@ -13,7 +13,7 @@ import { ownedBySource } from '../../shared/model/sources/source-errors.ts';
 import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
-import { leftBehindWarning, lostTagsWarning, moveWarning, replacementRefusal, twinRefusal } from './default-ids.ts';
+import { leftBehindWarning, moveWarning, replacementRefusal, replacementWarning, twinRefusal } from './default-ids.ts';
 import type { Findable } from './lookups.ts';
 import { maintenanceFor, readOnlyWarnings } from './read-only-fields.ts';
 import { copyWarning, hiddenPartsRefusal, nullWarning, updateFor } from './read-records.ts';
@@ -117,7 +117,7 @@ function warningsOf(
   if (before.source !== undefined) return [];
   const update = updateFor(entry, before);
   return [
-    moveWarning(entry.complete, before) ?? (entry.hasDefaultId ? lostTagsWarning(before, remaining) : undefined),
+    entry.hasDefaultId ? replacementWarning(entry.complete, before, remaining) : moveWarning(entry.complete, before),
     leaseWarning(entry, before, changesOf(entry, before).length > 0),
     update && nullWarning(entry, before, update),
     ...readOnlyWarnings(entry, before),

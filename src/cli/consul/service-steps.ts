@@ -9,7 +9,7 @@ import { RegistryError } from '../../shared/model/errors.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
 import { changedFields, differencesBetween, type FileDifference, hasHiddenParts } from '../apply/changed-fields.ts';
-import { lostTagsWarning, moveWarning, replacementRefusal } from '../apply/default-ids.ts';
+import { moveWarning, replacementRefusal, replacementWarning } from '../apply/default-ids.ts';
 import type { Findable } from '../apply/lookups.ts';
 import { leaseWarning } from '../apply/running-programs.ts';
 import type { FileEntry } from '../apply/services-file.ts';
@@ -28,6 +28,8 @@ import type { FileService } from './service-files.ts';
 const agentServices = z.record(z.string(), z.record(z.string(), z.unknown()));
 const shownService = z.object({
   Service: z.string(),
+  Address: z.string().optional(),
+  Port: z.number().optional(),
   Tags: z.array(z.string()).nullish(),
   Meta: z.record(z.string(), z.string()).nullish(),
 });
@@ -101,7 +103,8 @@ function judged(
   const listed = shownService.safeParse(services[id]).data;
   if (!listed) return { warnings: [] };
   const hasDefaultId = !Object.entries(body).some(([key, value]) => key.toLowerCase() === 'id' && value);
-  if (hasDefaultId && listed.Service.toLowerCase() !== definition.name.toLowerCase()) {
+  const hasMoved = listed.Address !== definition.address || listed.Port !== definition.port;
+  if (hasDefaultId && hasMoved && listed.Service.toLowerCase() !== definition.name.toLowerCase()) {
     const refusal = `The service has no id, and its name is the id of an instance of ${listed.Service}. Add a new id for a separate instance, or "id: ${id}" to replace that one.`;
     return { refusal, warnings: [] };
   }
@@ -111,7 +114,7 @@ function judged(
   return {
     refusal: hasDefaultId ? replacementRefusal(to, from, []) : undefined,
     warnings: [
-      moveWarning(to, from) ?? (hasDefaultId ? lostTagsWarning(from, [to]) : undefined),
+      hasDefaultId ? replacementWarning(to, from, [to]) : moveWarning(to, from),
       leaseWarning(entry, before, true),
     ],
   };
@@ -121,8 +124,9 @@ function judged(
 function withConsulFields<T extends Findable>(instance: T, tags: readonly string[], meta: ConsulDefinition['meta']): T {
   const { tags: _tags, dependencies: _dependencies, environment = '', ...others } = meta;
   const further = environment.trim() === '' || environmentSpelled(environment.trim()) ? [] : [environment.trim()];
+  const unknown = further[0] && !instance.metadata.environment && { env: further[0] };
   const labels = [...tags, ...further].map((tag) => tag.toLowerCase());
-  return { ...instance, metadata: { ...others, ...instance.metadata, tags: labels } };
+  return { ...instance, metadata: { ...others, ...instance.metadata, ...unknown, tags: labels } };
 }
 
 /** Validates the service as a member would. @returns a step that fails, if the service is not valid */

@@ -262,15 +262,25 @@ it('moves a service to another environment only if the file has its id', async (
 });
 
 it.each([
-  [{ name: 'db', tags: ['Primary_EU'] }, 'the tag primary_eu'],
+  [{ name: 'db', meta: { environment: 'sandbox' } }, '(sandbox) to'],
   [{ name: 'db', meta: { environment: 'qa' } }, 'from staging (qa) to'],
-  [{ name: 'db', check: { ttl: '1m' } }, 'which has a TTL check'],
   [{ name: 'postgres', id: 'db' }, 'the id of an instance of postgres'],
 ])('does not let a service without an id replace %j', async (first, message) => {
   await apply({ service: { ...first, port: 1 } });
   const { code, err } = await apply({ service: { name: 'db', port: 2 } });
   expect([code, err]).toEqual([2, expect.stringContaining(message)]);
   expect(await read('service/db')).toMatchObject({ Port: 1 });
+});
+
+it.each([
+  [{ name: 'db', tags: ['Primary_EU'], port: 1 }, 'the tag primary_eu'],
+  [{ name: 'db', check: { ttl: '1m' }, port: 1 }, 'has no TTL check'],
+  [{ name: 'postgres', id: 'db', port: 2 }, ''],
+])('lets a service without an id continue %j', async (first, warning) => {
+  await apply({ service: first });
+  const { code, err } = await apply({ service: { name: 'db', port: 2 } });
+  expect([code, err]).toEqual([0, expect.stringContaining(warning)]);
+  expect(await read('service/db')).toMatchObject({ Service: 'db', Port: 2 });
 });
 
 it('prints the name that a service without Latin letters has got', async () => {

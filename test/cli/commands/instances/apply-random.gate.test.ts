@@ -118,14 +118,14 @@ async function applyAndCheck(name: string, entries: readonly Entry[], text: stri
   for (const [path, ports] of found) {
     const lost = foundAfter.get(path)?.length ? [] : ports.filter((port) => unnamed.includes(port));
     if (lost.length === 0) continue;
-    // Only an edit of the instance at the same address can end a lookup. It never ends one by an environment.
-    for (const port of lost)
-      expect(
-        entries.map((each) => each.port),
-        `${path}\n${story}`,
-      ).toContain(port);
-    expect(path, story).not.toMatch(/production|staging/);
-    if (path.includes('?tag=')) expect(err, story).toMatch(/no longer find|moves this instance/);
+    const isEdit = lost.every((port) => entries.some((each) => each.port === port));
+    if (!isEdit || path.includes('?tag='))
+      expect(err, story).toMatch(/no longer find|moves this|replaces the instance/);
+    // A lookup by an environment ends only if an entry at the same address has dropped its tag.
+    if (!/production|staging/.test(path)) continue;
+    const declared = records.filter((each) => lost.includes(portOf(each)) && each.metadata.environment);
+    const dropsOwnTag = declared.every(({ metadata }) => !path.endsWith(`=${metadata.environment}`));
+    expect([isEdit, dropsOwnTag], `${path}\n${story}`).toEqual([true, true]);
   }
   if (code !== 0) {
     expect([code, err], story).toEqual([2, expect.stringMatching(/Add "id: |Add a new id|another id/)]);
@@ -173,6 +173,9 @@ test.each(seeds)('seed %d: apply takes nothing from another owner, and drops not
       (each: Entry) => ({ ...each, port: each.port + 10 }),
       (each: Entry) => ({ ...each, version: '3.0.0' }),
     ];
+    const moved = first.map((each) => ({ ...each, port: each.port + 20, version: '4.0.0', region: 'asia' }));
+    for (const entries of [moved, first])
+      expect(await apply(formats[one](entries)), 'a move with other edits').toMatchObject({ code: 0 });
     for (const entries of [first.map(random.oneOf(edits as [(typeof edits)[0]])), first]) {
       expect(await apply(formats[one](entries)), 'a deliberate edit').toMatchObject({ code: 0, err: '' });
     }

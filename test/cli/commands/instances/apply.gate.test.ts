@@ -182,8 +182,11 @@ it.each([
   ['another part of staging', [inStaging(1, 'qa')], [inStaging(2, 'uat')], /staging \(qa\) to staging \(uat\)/],
   ['environments as tags', [tagged(1, 'production')], [tagged(2, 'staging')], /production to staging.*db-staging/],
   ['environments as tags at one address', [tagged(1, 'prod')], [tagged(1, 'staging')], /production to staging/],
-  ['another tag', [tagged(1, 'primary')], [tagged(2, 'replica')], /find by the tag primary.*"id: db"/],
-  ['another owner', [described(1, { owner: 'a' })], [described(2, { owner: 'b' })], /metadata.owner=a/],
+  ['a tag of staging', [at(1)], [tagged(2, 'staging')], /no environment to staging/],
+  ['an entry without the tag', [tagged(1, 'production')], [at(2)], /production to no environment/],
+  ['the key env', [described(1, { env: 'prod' })], [described(2, { env: 'perf' })], /\(production\) to .*db-perf/],
+  ['tags with env', [tagged(1, 'env-blue')], [tagged(2, 'env-green')], /\(blue\) to .*\(green\)/],
+  ['a further environment as a tag', [tagged(1, 'staging-a')], [tagged(2, 'staging-b')], /db-staging-b/],
   ['the first of two entries is removed', [at(1), at(2)], [at(2)], /belongs to db\/db-2. Add "id: db-2"/],
   ['the first of three entries is removed', [at(1), at(2), at(3)], [at(2), at(3)], /Add "id: db-3"/],
   ['the first instance is deregistered', [at(2, undefined, 'db-2')], [at(2)], /Add "id: db-2"/],
@@ -222,6 +225,31 @@ it('edits an entry without an id that keeps its address or its lookups, and says
   expect(untagged).toMatchObject({ code: 0, err: expect.stringContaining('Lookups by the tag new no longer find') });
 });
 
+it.each([
+  [
+    'a tag',
+    tagged(1, 'production', 'pg15'),
+    tagged(2, 'production', 'pg16'),
+    /:1, which lookups found by the tag pg15/,
+  ],
+  ['the version', { ...at(1), version: '15.0.0' }, { ...at(2), version: '16.0.0' }, /the version 15.0.0/],
+  ['metadata', described(1, { host: 'a' }), described(2, { host: 'b' }), /metadata.host=a/],
+  ['a TTL check', { ...at(1), checks: [{ type: 'ttl' }] }, at(2), /no longer fails when its heartbeats stop/],
+  ['the first tag of production', at(1), tagged(2, 'production'), /^(?!.*replaces)/s],
+])('changes the address together with %s without an id, and says what ends', async (_what, first, second, warning) => {
+  await applyAll([first]);
+  expect(await applyAll([second])).toMatchObject({ code: 0, err: expect.stringMatching(warning) });
+  expect(await client.list()).toMatchObject([{ id: 'db', interfaces: second.interfaces }]);
+});
+
+it('reorders entries whose environments are tags, and removes such a tag', async () => {
+  const entries = [tagged(1, 'production'), tagged(2, 'staging')];
+  await applyAll(entries);
+  expect(await applyAll(entries.toReversed())).toMatchObject({ code: 0, err: expect.not.stringContaining('moves') });
+  const untagged = await applyAll([at(2), tagged(1, 'production')]);
+  expect(untagged).toMatchObject({ code: 0, err: expect.stringContaining('from staging to no environment') });
+});
+
 it('updates the record of a running program, and refuses every entry that would end its lease', async () => {
   const { lease_id } = await client.register({ ...json('db'), id: 'db', version: '1.0.0', metadata: { z: 1 } });
   const [record] = await client.list();
@@ -246,6 +274,16 @@ it('updates the record of a running program, and refuses every entry that would 
   await registry.advance(61_000);
   expect(await ids()).toEqual([]);
   expect((await applyAll([edited])).err).toContain('the new instance is permanent');
+});
+
+it('takes over an instance that sends no heartbeats, and warns that its program may return', async () => {
+  vi.spyOn(ProbeProcess.prototype, 'vet').mockResolvedValue('allowed');
+  vi.spyOn(ProbeProcess.prototype, 'probe').mockReturnValue(new Promise(() => {}));
+  onTestFinished(() => void vi.restoreAllMocks());
+  const entry = { ...json('db'), id: 'db', checks: [{ type: 'tcp' as const, target: '127.0.0.1:24219' }] };
+  await client.register({ ...entry, version: '1.0.0' });
+  expect(await applyAll([entry])).toMatchObject({ code: 0, err: expect.stringContaining('registers again') });
+  expect(await client.list()).toMatchObject([{ id: 'db', permanent: true }]);
 });
 
 it('gives a copy the drain and the weight of its record, and leaves those of a listed instance alone', async () => {
@@ -406,12 +444,12 @@ it('drains no running worker through the record of a drained one', async () => {
 });
 
 it('does not take two databases with one admin page for the same one', async () => {
-  const entry = (host: string, region: string) => ({
+  const entry = (host: string, tag: string) => ({
     name: 'db',
     version: '1.0.0',
     interfaces: { TCP: `${host}:5432`, REST: 'http://127.0.0.8:80/' },
-    metadata: { region },
+    metadata: { tags: [tag] },
   });
-  expect((await applyAll([entry('127.0.0.5', 'eu')])).code).toBe(0);
-  expect((await applyAll([entry('127.0.0.6', 'us')])).code).toBe(2);
+  expect((await applyAll([entry('127.0.0.5', 'qa')])).code).toBe(0);
+  expect((await applyAll([entry('127.0.0.6', 'uat')])).code).toBe(2);
 });
