@@ -342,11 +342,12 @@ class Httpx(unittest.TestCase):
             self.assertRegex(str(error), f"was not sent, because this process .*{shortage}")
             self.assertEqual(self.failures(), {("good", shortage)})
 
-    def test_a_proxy_that_the_program_passes_gets_the_call(self) -> None:
-        self.register("dead")
-        self.options["proxy"] = f"http://{self.host}"
+    def test_a_call_uses_the_proxy_of_the_adapter_but_not_that_of_the_session(self) -> None:
+        is_of_adapter = self.library.startswith("httpx")
+        self.register("dead" if is_of_adapter else "good")
+        self.options["proxy"] = f"http://{self.host if is_of_adapter else self.dead}"
         self.assertEqual(self.send("GET", ["http://billing/x"]), [200])
-        self.assertEqual([each.headers["host"] for each in self.seen], [self.dead])
+        self.assertEqual([each.headers["host"] for each in self.seen], [self.dead if is_of_adapter else self.host])
 
     def test_encoded_dots_stay_below_the_base_path(self) -> None:
         self.call("second", "GET", "http://billing/a/%2e%2e/%2E%2e/admin")

@@ -22,7 +22,6 @@ from .by_name.failures import (
     describe_refusal,
 )
 from .by_name.outcomes import SHORTAGES, UNSEEN, Outcome
-from .by_name.proxies import is_own_proxy
 from .by_name.shortages import describe_shortage
 from .by_name.stalls import get_stall_detector
 from .by_name.target import Target, has_location
@@ -74,8 +73,8 @@ class ServiceMiddleware:
         # The library's own header is the very string of the URL. An equal string comes from the program, and is kept.
         is_default_host = host is authority
         is_stream = not isinstance(request.body, (bytes, aiohttp.BytesPayload))
-        if request.proxy and not is_own_proxy(str(request.proxy)):
-            request.proxy = None
+        # The session has chosen its proxy for the name of the service, and not for an instance.
+        request.proxy = None
         stalls = get_stall_detector()
         call = await self._services.begin_async(
             named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers

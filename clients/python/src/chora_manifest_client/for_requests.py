@@ -14,7 +14,6 @@ from urllib.parse import urlsplit
 
 import requests
 from requests.adapters import DEFAULT_POOLSIZE, HTTPAdapter
-from requests.utils import select_proxy
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
 
 from .by_name.call import Call
@@ -28,7 +27,6 @@ from .by_name.failures import (
     list_causes,
 )
 from .by_name.outcomes import SHORTAGES, Outcome
-from .by_name.proxies import is_own_proxy
 from .by_name.shortages import describe_shortage
 from .by_name.target import Target, has_location
 from .by_name.upload import PIECE_BYTES, Upload
@@ -80,9 +78,7 @@ class ServiceAdapter(HTTPAdapter):
         cert: Any = None,
         proxies: Any = None,
     ) -> requests.Response:
-        """Uses a proxy only if the program has passed it for the URL of the service."""
-        proxy = select_proxy(request.url or "", proxies) if proxies else None
-        own_proxies = {"all": proxy} if proxy and is_own_proxy(proxy) else {}
+        """Ignores ``proxies``, because the session has chosen them for the name of the service and not for an instance."""
         named = urlsplit(request.url or "")
         headers = request.headers
         call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, request.method or "", headers)
@@ -104,7 +100,7 @@ class ServiceAdapter(HTTPAdapter):
                 if target.mark:
                     attempt.headers[SERVICE_HEADER] = target.mark
                 try:
-                    response = super().send(attempt, stream, timeout, verify, cert, own_proxies)
+                    response = super().send(attempt, stream, timeout, verify, cert, {})
                 except requests.RequestException as error:
                     outcome = "cancelled" if getattr(attempt.body, "has_failed", False) else _classify(error, target)
                     if call.repeats_after(outcome) or self._services.resumes(call):
