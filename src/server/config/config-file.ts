@@ -16,7 +16,7 @@ export function parseConfig(text: string, file: string, warn: (problem: string) 
   const isJson = /^\s*[{[/]/.test(text) ? !/\.ya?ml$/i.test(file) : /\.json$/i.test(file) && !/^[\w-]+:\s/m.test(text);
   const content = isJson ? parseJson(text, warn) : parseYaml(text, warn);
   if (typeof content !== 'object' || content === null || Array.isArray(content)) throw new Error(notAnObject);
-  const replaced = replacedFieldIn(text);
+  const replaced = replacedFieldIn(text, warn);
   if (replaced !== null) throw new Error(replaced);
   return { ...content };
 }

@@ -6,7 +6,7 @@ import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';
 import { renderPeers } from './peers.ts';
-import { idleFieldsOf } from './security/idle-fields.ts';
+import { idleFieldsOf, missingKeysOf } from './security/idle-fields.ts';
 import { anonymousOf, schemeOf } from './security.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
@@ -40,7 +40,8 @@ export function warningsOf(
   heapBytes = heapLimitBytes,
 ): string[] {
   const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
-  const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(JSON.parse(options.jwtIssuers || '[]'))];
+  const rules = JSON.parse(options.jwtIssuers || '[]');
+  const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(rules), ...missingKeysOf(rules)];
   for (const [name, address] of Object.entries({
     'rest-address': options.restAddress,
     'grpc-address': options.grpcAddress,

@@ -40,7 +40,7 @@ export function gatherOptions(
     if (text !== undefined) given.set(name, { form: 'flag', text: text.trim() });
   }
   for (const [name, option] of given) {
-    const problem = problemOfText(name, option);
+    const problem = problemOfText(name, option, (each) => warnings.push(`${asWritten(name, option)}: ${each}`));
     if (problem !== null) problems.push(`${asWritten(name, option)}: ${problem}`);
   }
   // `--auth-token "$TOKEN"` with a variable that is not set must not let anybody write.
@@ -51,11 +51,11 @@ export function gatherOptions(
   return given;
 }
 
-function problemOfText(name: string, { form, text }: GivenOption): string | null {
+function problemOfText(name: string, { form, text }: GivenOption, warn: (problem: string) => void): string | null {
   // Node.js replaces the bytes of arguments and variables that are not UTF-8.
   if (form !== 'file' && text.includes('\uFFFD'))
     return 'is not valid UTF-8; save the script or file that sets it as UTF-8';
-  return specByName.get(name)?.placeholder === 'JSON' ? replacedFieldIn(text) : null;
+  return specByName.get(name)?.placeholder === 'JSON' ? replacedFieldIn(text, warn) : null;
 }
 
 /** Returns the configuration file that an option comes from, if any. */

@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
 import { hashOf } from '../api/access/secrets.ts';
 import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
-import { keySourceOf } from '../config/security/key-sources.ts';
+import { ambiguousKeysOf, keySourceOf } from '../config/security/key-sources.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 
 /** Gives each JWT rule its set of keys. Rules share a set if they get their keys in the same way. */
@@ -41,9 +41,11 @@ export class KeysOfRules {
     return this.#ofIssuer.get(issuer) ?? [];
   }
 
-  /** Returns the rules that have one of these sets, in the order of the configuration. */
+  /** Returns the rules that accept what these sets have signed, in the order of the configuration. */
   rulesOf(sets: { has(set: IssuerKeys): boolean }): JwtIssuer[] {
-    return [...this.#setOf].filter(([, set]) => sets.has(set)).map(([rule]) => rule);
+    const rules = [...this.#setOf.keys()];
+    const having = [...this.#setOf].filter(([, set]) => sets.has(set)).map(([rule]) => rule);
+    return having.filter((rule) => ambiguousKeysOf(rule, rules).every((other) => having.includes(other)));
   }
 
   /** Returns one entry for each set, in the order of the rules. */

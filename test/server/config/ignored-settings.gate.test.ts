@@ -21,13 +21,30 @@ test('a field that is repeated with the same value, or in another rule, is accep
   expect(JSON.parse(ofFlag(json('"audience":"manifest"')).jwtIssuers)).toHaveLength(1);
 });
 
+const secondRule = '    issuer: https://issuer.test\n    audience: manifest\n    claims: { sub: b }\n';
+
 test.each([
-  ['YAML', () => ofFile(`${yaml}    admin: true\n    claims: { sub: b }\n`)],
-  ['a JSON file', () => ofFile(`{\n\t"jwt-issuers": ${json('"claims":{"sub":"b"}')}\n}`)],
-  ['a text in a file', () => ofFile(JSON.stringify({ 'jwt-issuers': json('"claims":{"sub":"b"}') }))],
-  ['a flag', () => ofFlag(json('"claims":{"sub":"b"}'))],
-])('a field that would replace an earlier field of its rule is refused in %s', (_where, read) => {
+  ['a right', () => ofFile(`${yaml}    write: [a]\n    write: [b]\n`), { write: ['b'] }],
+  ['the value of a claim', () => ofFlag(json('"claims":{"sub":"b","ref":"c"}')), { claims: { sub: 'b', ref: 'c' } }],
+  ['a whole rule', () => ofFile(`${yaml}    write: [a]\n${secondRule}    write: [b]\n`), { write: ['b'] }],
+])('a repeated field that replaces %s causes a warning', (_what, read, rule) => {
+  expect(JSON.parse(read().jwtIssuers)).toMatchObject([rule]);
+  expect(warningsOf(read(), '24.0.0')).toContainEqual(expect.stringContaining('occurs twice'));
+});
+
+test.each([
+  ['YAML', () => ofFile(`${yaml}    claims: { group: b }\n`)],
+  ['two rules without a "-" between them', () => ofFile(`${yaml}    admin: true\n${secondRule}`)],
+  ['a JSON file', () => ofFile(`{\n\t"jwt-issuers": ${json('"claims":{"group":"b"}')}\n}`)],
+  ['a text in a file', () => ofFile(JSON.stringify({ 'jwt-issuers': json('"claims":{"group":"b"}') }))],
+  ['a flag', () => ofFlag(json('"claims":{"group":"b"}'))],
+])('a repeated field that would admit other callers is refused in %s', (_where, read) => {
   expect(read).toThrow('"claims" occurs twice');
+});
+
+test('a rule that could mean the keys of several earlier rules causes a warning', () => {
+  const rules = [{ ...base, keys: 'a.json' }, base, { ...base, keys: 'b.json' }, base];
+  expect(warningsOf(ofFlag(JSON.stringify(rules)), '24.0.0')).toEqual([expect.stringContaining('issuer 4, "keys"')]);
 });
 
 test('an alias of YAML stands for its value in a rule', () => {

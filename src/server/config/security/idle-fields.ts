@@ -1,5 +1,5 @@
 import { isUrl, type JwtIssuer } from './jwt-issuers.ts';
-import { keySourceOf } from './key-sources.ts';
+import { ambiguousKeysOf, keySourceOf } from './key-sources.ts';
 
 /** Returns a warning for each field of a JWT rule that can have no effect. None of these gives a caller more rights. */
 export function idleFieldsOf(rules: readonly JwtIssuer[]): string[] {
@@ -7,6 +7,15 @@ export function idleFieldsOf(rules: readonly JwtIssuer[]): string[] {
     [...idleFieldsIn(rule, rules)].map(
       ([field, reason]) => `jwt-issuers: issuer ${index + 1}, "${field}": has no effect, because ${reason}`,
     ),
+  );
+}
+
+/** Returns a warning for each JWT rule that may accept no token, because it does not say which keys it means. */
+export function missingKeysOf(rules: readonly JwtIssuer[]): string[] {
+  const problem =
+    'earlier rules of this issuer name different keys, so this rule accepts only a key that they all have; name its keys';
+  return rules.flatMap((rule, index) =>
+    ambiguousKeysOf(rule, rules).length > 0 ? `jwt-issuers: issuer ${index + 1}, "keys": ${problem}` : [],
   );
 }
 

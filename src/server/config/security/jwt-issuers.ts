@@ -12,7 +12,6 @@ import {
   placeholdersIn,
   problemOf,
 } from './jwt-claims.ts';
-import { hasAmbiguousKeys } from './key-sources.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
@@ -185,13 +184,7 @@ function withAudience(rule: unknown): unknown {
   return isMap(rule) && typeof rule['client-id'] === 'string' ? { audience: rule['client-id'], ...rule } : rule;
 }
 
-const issuers = z.array(z.preprocess(withAudience, issuer)).superRefine((rules, context) => {
-  for (const [index, rule] of rules.entries()) {
-    if (!hasAmbiguousKeys(rule, rules)) continue;
-    const message = 'earlier rules of this issuer name different keys, so name the keys that this rule accepts';
-    context.addIssue({ code: 'custom', path: [index, 'keys'], message });
-  }
-});
+const issuers = z.array(z.preprocess(withAudience, issuer));
 
 /** The value stays JSON text in a normal form, so that members can compare it and pass it on. An empty text means no issuers. */
 export const jwtIssuers = z.string().transform((text, context) => {

@@ -24,9 +24,13 @@ export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySo
   };
 }
 
-/** Whether a rule names no keys, although the rules before it name several, so that it could mean any of them. */
-export function hasAmbiguousKeys(rule: KeySource, rules: readonly KeySource[]): boolean {
+/**
+ * Returns the earlier rules whose keys a rule without `keys` could mean instead of the first rule's. Such a rule accepts a
+ * key only if all these rules have it too, because a guess could give one cluster the rights of another.
+ */
+export function ambiguousKeysOf<Rule extends KeySource>(rule: Rule, rules: readonly Rule[]): Rule[] {
   const earlier = rules.slice(0, rules.indexOf(rule)).filter(({ issuer }) => issuer === rule.issuer);
   const shared = earlier[0]?.keys;
-  return rule.keys === undefined && shared !== undefined && earlier.some(({ keys = shared }) => keys !== shared);
+  if (rule.keys !== undefined || shared === undefined) return [];
+  return earlier.filter(({ keys = shared }) => keys !== shared);
 }

@@ -116,9 +116,12 @@ describe('rules with different keys', () => {
     ]);
   });
 
-  test('a later rule must say which keys it means', () => {
-    const rules = [ruleFor('a', { keys: 'a.json' }), ruleFor('b', { keys: 'b.json' }), ruleFor('c')];
-    expect(() => trusting(rules)).toThrow('earlier rules of this issuer name different keys');
+  test('a later rule without keys accepts only a key that all earlier rules have', async () => {
+    const shared = await newKey('shared');
+    const [a, b] = [saved(setOf(staging, shared)), saved(setOf(production, shared))];
+    const trusted = trusting([ruleFor('a', { keys: a }), ruleFor('b', { keys: b }), ruleFor('c')]);
+    expect(await rightsOf(trusted, shared)).toEqual(['a', 'b', 'c']);
+    expect([await rightsOf(trusted, staging), await rightsOf(trusted, production)]).toEqual([['a'], ['b']]);
   });
 });
 
