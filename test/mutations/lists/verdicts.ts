@@ -28,6 +28,14 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The explanation of an outage says that the new process of a safe restart has drained its instance',
+    file: 'src/projections/views/why/losses.ts',
+    search: '(instance.maintenance?.drainedAtMs ?? atMs) < atMs',
+    replacement: 'false',
+    caughtBy: [{ test: 'test/projections/views/why/planned-work.gate.test.ts', named: 'keeps the actor and the time' }],
+  },
+  {
+    problem: null,
     title: 'The explanation of an outage takes a crash for a planned stop',
     file: 'src/projections/views/why/losses.ts',
     search: "return fate === 'crashed' ? 'crash' : 'stop';",

@@ -129,5 +129,5 @@ function labelsOf(losses: readonly Loss[]): string[] {
 }
 
 function timeOfLoss({ kind, event, instance }: Loss): number {
-  return event?.atMs ?? (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? 0;
+  return (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? event?.atMs ?? 0;
 }

@@ -210,7 +210,7 @@ export function* findingPastCalls(
     .slice(-maxPastCalls)
     .map(({ all, latest }) => ({
       at: formatTimestamp(Math.round(latest.atMs)),
-      text: `${callsClauseOf(all, ` to ${labelIn(catalog, latest)}`)}.`,
+      text: `${callsClauseOf(all, ` to ${labelIn(catalog, latest)}`)}, counting only the last report of each caller.`,
     }));
 }
 

@@ -7,7 +7,7 @@ import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, type Loss } from './losses.ts';
+import { continuesDrain, earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import { findingLast, type Outage } from './outages.ts';
 import {
@@ -62,8 +62,8 @@ export function* collectingFacts({
   };
   const { loss, losses, loop, end, timeline } = outage;
   const [first = loss] = losses;
-  addLoss('evidence', first);
-  for (const each of [loss, ...losses.slice(1).slice(1 - maxOfSort)]) addLoss('evidence', each);
+  for (const each of [first, loss, ...losses.slice(1).slice(1 - maxOfSort)])
+    addLoss('evidence', yield* findingBeginning(each, events));
   if (loop) addLoss('effect', loop.latest);
   if (outage.laterFailure) addLoss('effect', outage.laterFailure);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
@@ -82,7 +82,7 @@ export function* collectingFacts({
     timeline.losses[
       yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
     ];
-  if (planned) addLoss('change', { ...planned, event: yield* findingBeginning(planned, events) });
+  if (planned) addLoss('change', yield* findingBeginning(planned, events));
   const undone = planned?.kind === 'drain' && !planned.removal ? planned.end : undefined;
   if (undone?.instance && !isRemoval(undone) && !undone.instance.maintenance?.draining)
     add('change', undone, endClauseOf(undone));
@@ -119,17 +119,21 @@ export function* collectingFacts({
   return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices];
 }
 
-/** A failure during a drain splits the drain into several losses, so the event of a loss need not have begun the drain. */
-function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced<RegistryEvent | undefined> {
-  const { kind, event } = loss;
-  if (kind !== 'drain' || !event?.previous?.maintenance?.draining) return event;
-  const begins = ({ revision, instance, previous }: RegistryEvent): boolean =>
-    revision < event.revision &&
-    instance.registration.id === loss.instance.registration.id &&
-    previous !== null &&
-    !previous.maintenance?.draining &&
-    !!instance.maintenance?.draining;
-  return events[yield* findingLast(events, begins)];
+/**
+ * A failure or a new process during a drain splits the drain into several losses. Returns the loss with the event that
+ * began its drain, which can be that of a predecessor with another id.
+ */
+function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced<Loss> {
+  const { kind, event, instance } = loss;
+  if (kind !== 'drain' || !event || !continuesDrain(event)) return loss;
+  const begins = (each: RegistryEvent): boolean =>
+    each.revision < event.revision && !!each.instance.maintenance?.draining && !continuesDrain(each);
+  const isAtSameTime = (each: RegistryEvent): boolean => each.atMs === instance.maintenance?.drainedAtMs;
+  const isOwn = (each: RegistryEvent): boolean => each.instance.registration.id === instance.registration.id;
+  const beginning =
+    events[yield* findingLast(events, (each) => begins(each) && isOwn(each))] ??
+    events[yield* findingLast(events, (each) => begins(each) && isAtSameTime(each))];
+  return { ...loss, event: beginning, instance: beginning?.instance ?? instance };
 }
 
 function endClauseOf({ type, instance, previous, actor }: RegistryEvent): string {

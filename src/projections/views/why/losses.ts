@@ -139,6 +139,14 @@ export function probedMsOf(loss: Failure): number {
   return earliestMsOf(loss) - seconds * 1_000;
 }
 
+/**
+ * Returns whether an event only carries on a drain that had begun before it, as when a check passes again or the next
+ * process of a restart registers. The actor and the time of such an event are not those of the drain.
+ */
+export function continuesDrain({ instance, previous, atMs }: RegistryEvent): boolean {
+  return previous ? !!previous.maintenance?.draining : (instance.maintenance?.drainedAtMs ?? atMs) < atMs;
+}
+
 export function changesVersion({ instance, previous }: RegistryEvent): boolean {
   return previous !== null && previous.registration.version !== instance.registration.version;
 }

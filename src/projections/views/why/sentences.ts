@@ -9,7 +9,7 @@ import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import { isHosted } from '../../../shared/model/owners.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
+import { continuesDrain, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;
@@ -61,7 +61,8 @@ export function forcedIn(event: RegistryEvent | undefined): string {
 
 function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'event'>): string {
   const ofNode = holdersOf(instance.maintenance).some((holder) => holder.startsWith('node')) ? ' with the node' : '';
-  return `${ofNode}${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
+  const who = event && continuesDrain(event) ? '' : byWhom(event);
+  return `${ofNode}${who}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
 }
 
 /** Returns the subject of a clause about instances, and the form of "was" that fits it. */

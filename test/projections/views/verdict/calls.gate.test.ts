@@ -153,7 +153,10 @@ test.each<[string, () => unknown]>([
   expect(problems()).toEqual([]);
   const { summary, facts } = await whyOf(world, 'billing');
   expect(summary).not.toContain('timed out');
-  expect(facts.map(({ text }) => text)).toContain('10 of 10 calls from shop to billing-1 timed out.');
+  // The caller has reported 20 failures, so the fact must not read like their total.
+  expect(facts.map(({ text }) => text)).toContain(
+    '10 of 10 calls from shop to billing-1 timed out, counting only the last report of each caller.',
+  );
 });
 
 test('a lost instance ranks first, and does not hide the calls', async () => {

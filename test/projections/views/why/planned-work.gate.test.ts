@@ -279,3 +279,42 @@ test('the facts of an outage give the beginning of an earlier drain, although th
     { at: drainedAt, actor: 'ops (10.0.0.8)' },
   ]);
 });
+
+describe.each(['a', 'e'])('a safe restart of a, whose new process registers as %s,', (id) => {
+  const options = { host: '10.0.1.4', hasCheck: true };
+  let drainedAt: string;
+  beforeEach(() => {
+    stage.start('db/a', options);
+    stage.report('db/a', 'passing');
+    stage.start('db/b');
+    stage.wait(900);
+    const restart = { draining: true, restart: true, run: { id: 'run-1' }, actor: 'ops (10.0.0.8)' };
+    stage.apply({ type: 'set-maintenance', name: 'db', id: 'a', ...restart });
+    drainedAt = stage.now;
+    stage.wait(5);
+    stage.stop('db/a', 'stopped by SIGTERM');
+    stage.wait(5);
+    stage.start(`db/${id}`, options);
+    stage.report(`db/${id}`, 'passing');
+    stage.wait(20);
+    expect(stage.state.catalog.find('db', id)?.maintenance?.draining).toBe(true);
+  });
+
+  const [crash, undrain] = [() => stage.crash('db/b'), () => stage.drain(`db/${id}`, false)];
+  test.each([
+    ['an outage during the drain', [crash]],
+    ['an outage that the end of the drain has ended', [crash, undrain, () => stage.start('db/b')]],
+    ['a later outage', [undrain, crash]],
+  ])('keeps the actor and the time of its drain in the account of %s', async (_, steps) => {
+    for (const step of steps) {
+      step();
+      stage.wait(30);
+    }
+    const { summary, facts } = await stage.why('db');
+    expect.soft(summary).not.toContain('drained by deploy');
+    for (const [, at] of summary.matchAll(/At (\S+)Z, instance \w was drained/g)) expect.soft(drainedAt).toContain(at);
+    expect(facts.filter(({ text }) => text.includes('was drained'))).toMatchObject([
+      { at: drainedAt, actor: 'ops (10.0.0.8)', text: 'Instance a was drained by ops (10.0.0.8).' },
+    ]);
+  });
+});
