@@ -38,6 +38,7 @@ export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 export function openHttp({ url, dispatcher }: Entrance, token: string, { method, path, body }: HttpRequest) {
   const ofBody = body !== undefined && { 'content-type': 'application/json' };
   const headers = {
+    'user-agent': 'test',
     ...bearer(token),
     ...ofBody,
     ...(path === '/mcp' && { accept: 'application/json, text/event-stream' }),
@@ -95,7 +96,9 @@ export function openGrpc(session: ClientHttp2Session, token: string, method: Grp
   const ending = () => {
     const texts = Object.entries(headers).map(([name, value]) => [
       name,
-      name.endsWith('-bin') ? Buffer.from(String(value), 'base64').toString() : decodeURIComponent(String(value)),
+      name.endsWith('-bin')
+        ? Buffer.from(String(value), 'base64').toString('latin1')
+        : decodeURIComponent(String(value)),
     ]);
     return { status: statusOfCode[String(headers['grpc-status'])] ?? 409, headers: Object.fromEntries(texts) };
   };

@@ -6,7 +6,7 @@ const revisions =
   /revision|^lease_id$|^leader_token$|Index$|^begins_after$|^next(_before)?$|^x-(manifest|consul)-index$|^etag$/;
 const times =
   /(^|_)at$|At$|^last_heartbeat|^since$|staleness|copy.age|^searched_back_to$|^date$|lastcontact|^LastContact$|^StableSince$|^interval(s|_seconds)$/;
-const others = /request.id|^service_instances$|^content-length$|filtered|^keep-alive$|-bin$/;
+const others = /request.id|^service_instances$|^content-length$|filtered|visibility$|^keep-alive$|-bin$/;
 
 const isOpen = (key: string) => revisions.test(key) || times.test(key) || others.test(key);
 

@@ -11,6 +11,9 @@ const urgentAttemptMs = 2_500;
 
 const maxResponseBytes = 16 * 1024 * 1024;
 
+/** Without this header, a member takes the agent for one that cannot limit what a token reads. */
+const ownHeaders = { 'user-agent': 'chora-manifest-agent' } as const;
+
 /** @param agentToken returns the token for requests that have none */
 export function ownLink(failover: Failover, agentToken: () => string | undefined): MemberLink {
   return {
@@ -21,7 +24,11 @@ export function ownLink(failover: Failover, agentToken: () => string | undefined
         request: () => ({
           method,
           target: path,
-          headers: { ...bearer(token ?? agentToken()), ...(json && { 'content-type': 'application/json' }) },
+          headers: {
+            ...ownHeaders,
+            ...bearer(token ?? agentToken()),
+            ...(json && { 'content-type': 'application/json' }),
+          },
           body: json,
           isOwn: true,
           bufferBytes: maxResponseBytes,

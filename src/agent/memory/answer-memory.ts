@@ -44,6 +44,7 @@ const keptHeaders = [
   'x-manifest-filtered',
   'x-manifest-index',
   'x-manifest-staleness-ms',
+  'x-manifest-visibility',
   'x-total-count',
   'link',
 ];

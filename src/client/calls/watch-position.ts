@@ -3,6 +3,11 @@ import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts'
 import type { ClusterWatchEvent } from '../../shared/model/records.ts';
 import type { ClusterWatchQuery } from '../../shared/model/service.ts';
 
+/** Returns the visibility that the first event of a stream, `synced` or `progress` names. The default one is empty. */
+export function visibilityIn(event: StreamedEvent): string {
+  return (event as { readonly visibility?: string }).visibility ?? '';
+}
+
 /**
  * Tracks how far a watch has got, so that another member can continue it without a gap or a repeated event.
  *
@@ -22,9 +27,12 @@ export class WatchPosition {
   #new_cluster: true | undefined;
   /** The latest event of the registry itself that was delivered. */
   #lastClusterEvent: ClusterEvent | null = null;
+  /** The visibility of the delivered events, as `visibilityIn` returns it. */
+  #visibility: string | undefined;
 
-  constructor(query: ClusterWatchQuery) {
+  constructor(query: ClusterWatchQuery, visibility?: string) {
     this.#query = query;
+    this.#visibility = visibility;
     this.#from = query.from;
   }
 
@@ -36,8 +44,18 @@ export class WatchPosition {
   /**
    * Returns the events to deliver. If the current state starts over, a `compacted` event comes first, so that the
    * watcher drops the part that it has.
+   * @returns `null` if the stream has another visibility than the delivered events. The next stream begins with the state.
    */
-  take(event: StreamedEvent, isFirstOfStream: boolean): readonly StreamedEvent[] {
+  take(event: StreamedEvent, isFirstOfStream: boolean): readonly StreamedEvent[] | null {
+    const continues = isFirstOfStream && !['compacted', 'current', 'synced'].includes(event.type);
+    const before = this.#visibility;
+    if (continues || event.type === 'synced') this.#visibility = visibilityIn(event);
+    if (continues && (before ?? this.#visibility) !== this.#visibility) {
+      this.#lastRevision = this.#from ?? 0;
+      this.#from = this.#new_cluster = undefined;
+      this.#hasPartialState = true;
+      return null;
+    }
     if (event.type === 'cluster') return this.#takeClusterEvent(event);
     const startsOver = isFirstOfStream && this.#hasPartialState && event.type !== 'compacted';
     this.#hasPartialState = event.type === 'current' || event.type === 'compacted';

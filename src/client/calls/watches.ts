@@ -28,6 +28,8 @@ export interface WatchCallOptions extends WatchOptions {
   readonly onInterrupted?: ((error: RegistryError) => void) | undefined;
   /** Once an address accepts connections, wait for the first event without a time limit. @internal */
   readonly waitsForLeader?: boolean | undefined;
+  /** The visibility of the state that the caller has at the revision `from`, as `visibilityIn` returns it. @internal */
+  readonly knownVisibility?: string | undefined;
 }
 
 /** Continues each watch at another member when one fails. */
@@ -53,7 +55,7 @@ export class Watches {
     const { stop, end } = this.#attempts.begin(signal);
     try {
       if (selectsNothing(query)) yield* this.#watchNothing(query, stop.signal);
-      else yield* this.#streams(new WatchPosition(query), options, stop.signal);
+      else yield* this.#streams(new WatchPosition(query, options.knownVisibility), options, stop.signal);
     } finally {
       stop.abort();
       end();
@@ -149,6 +151,7 @@ export class Watches {
     const release = onAbort(stop, abort);
     let cancelTimer = this.#facilities.after(attemptMs, abort);
     let isFirst = true;
+    let delivered: readonly StreamedEvent[] | null = [];
     try {
       if (!known.isProven) await this.#members.prove(known, { timeoutMs: attemptMs, signal: end.signal });
       const { consistency } = options;
@@ -157,7 +160,8 @@ export class Watches {
       for await (const event of events) {
         cancelTimer();
         if (isFirst) this.#members.worked(known);
-        const delivered = position.take(event, isFirst);
+        delivered = position.take(event, isFirst);
+        if (!delivered) break;
         isFirst = false;
         yield* delivered;
         cancelTimer = this.#facilities.after(silenceMs, abort);
@@ -167,5 +171,6 @@ export class Watches {
       release();
       end.abort();
     }
+    if (!delivered) yield* this.#stream(known, position, options, stop);
   }
 }

@@ -16,6 +16,8 @@ import type { InstanceTable } from './instance-table.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 
+const noCut: ClientPartition = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
+
 /** Puts off the changes by which a view would lose silent instances after a client partition. */
 export class AwaitedInstances {
   readonly #facilities: Facilities;
@@ -25,7 +27,7 @@ export class AwaitedInstances {
   readonly #awaited = new Map<string, { readonly record: WatchedRecord; readonly sinceMs: number }>();
   /** The awaited instances that stay only while no other instance serves, by service and id. */
   readonly #lastResorts = new Map<string, Map<string, WatchedRecord>>();
-  #cut: ClientPartition = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
+  #cut = noCut;
   #dueAtMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
 
@@ -39,6 +41,11 @@ export class AwaitedInstances {
   /** Notes that the watch works again. */
   returned(cut: ClientPartition): void {
     if (countsAsCut(cut)) this.#cut = cut;
+  }
+
+  /** Awaits no instance that the next state lacks, because a state with another visibility may be hiding it. */
+  forgetCut(): void {
+    this.#cut = noCut;
   }
 
   /** When the registry last confirmed the oldest awaited instance; `null` if none is awaited. */

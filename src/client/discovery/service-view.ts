@@ -8,6 +8,7 @@ import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
+import { visibilityIn } from '../calls/watch-position.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { AwaitedInstances } from './awaited-instances.ts';
 import { ChangeFeed, type RecordChange, type ViewChange } from './change-feed.ts';
@@ -110,6 +111,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #revision: number | null = null;
   /** The revision at which a new watch resumes; `null` until a complete state has arrived. */
   #position: number | null = null;
+  /** The visibility of the state that the view has. */
+  #visibility: string | undefined;
   #lastEventAtMs = 0;
   /** Since when the state may be out of date, on the client's clock; `null` while the watch works. */
   #staleSinceMs: number | null = null;
@@ -397,6 +400,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         for await (const event of this.#calls.watch(this.#query(), {
           signal,
           timeoutMs: this.#timeoutMs,
+          knownVisibility: this.#visibility,
           onInterrupted: (error) => this.#broken(error),
         })) {
           if (signal.aborted) return;
@@ -446,6 +450,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         this.#contents.addToState(event.record);
         return;
       case 'synced':
+        if (this.#visibility !== visibilityIn(event)) this.#awaited.forgetCut();
+        this.#visibility = visibilityIn(event);
         this.#contents.completeState(this.#keptTimes());
         this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
         break;

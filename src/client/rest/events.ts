@@ -49,8 +49,8 @@ function parseEvent({ event: type, id, data }: EventSourceMessage): StreamedEven
     }
     case 'synced':
     case 'progress': {
-      const { revision, copy_ages } = parseFields(data, 'revision');
-      return Array.isArray(copy_ages) ? { type, revision, copy_ages } : { type, revision };
+      const { revision, copy_ages, visibility } = parseFields(data, 'revision');
+      return { type, revision, ...(Array.isArray(copy_ages) && { copy_ages }), ...(visibility && { visibility }) };
     }
     case 'cluster':
       return { type, revision: Number(id), event: parseFields(data, 'number', 'type') };

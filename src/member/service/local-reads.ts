@@ -476,12 +476,13 @@ function ofLookup<Filter extends InstanceFilter>(
   return withVisibility(filter, visibility && visibilityOfLookup(visibility, filter));
 }
 
-/** The mark depends only on the token, so it does not tell whether a hidden instance exists. */
+/** The marks depend only on the token, so they do not tell whether a hidden instance exists. */
 function marked<T>(
   response: { -readonly [Key in keyof ReadResponse<T>]: ReadResponse<T>[Key] },
   options: ServedOptions,
 ): ReadResponse<T> {
   if (options.visibility?.limit) response.filtered = true;
+  if (options.visibility?.id) response.visibility = options.visibility.id;
   return response;
 }
 

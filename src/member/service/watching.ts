@@ -56,6 +56,11 @@ function isOfTypes(event: RegistryEvent | undefined, { filter }: Watch, types?: 
   return !event || !types || types.includes(visibleSideOf(event, filter).type);
 }
 
+/** Returns the field with which the events `synced` and `progress` name the caller's visibility. */
+function markOf({ visibility }: ServedOptions): { readonly visibility: string } | undefined {
+  return visibility?.id === undefined ? undefined : { visibility: visibility.id };
+}
+
 function outdated(): RegistryError {
   return unavailable(
     'The registry changed too much while this watch was receiving the current state. Start a new watch, and read its events faster.',
@@ -104,6 +109,9 @@ export class Watching {
     const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
     // A client that asks for all changes since the founding holds no state from other rights.
     let startsOver = from !== undefined && from > 0 && from <= (options.visibilityRevision ?? -1);
+    const mark = markOf(options);
+    // A client must learn the visibility before it applies a change to the state that it has.
+    let isMarkDue = !withState && mark !== undefined;
     const waiter = new WatchWaiter(watch, this.#context.facilities.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, consul, ages, options);
@@ -113,6 +121,7 @@ export class Watching {
       while (!options.signal?.aborted) {
         if (watch.isBehind) await this.#context.scheduler.next({ client });
         // The result is awaited only if it is a promise, because an `await` for each event would cost CPU time.
+        const { position } = watch;
         const taken = startsOver ? null : watch.take();
         startsOver = false;
         const next = taken instanceof Promise ? await taken : taken;
@@ -123,30 +132,33 @@ export class Watching {
           if (options.signal?.aborted) return;
           const { state } = this.#context;
           const { revision, foundingRevision } = state.position;
-          const { position } = watch;
           // A position that this member has not reached normally comes from another cluster. For a stale watch,
           // however, the member may just be lagging.
           const isBehind = options.consistency === 'stale' && position >= foundingRevision;
           const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
           watch.moveTo(revision);
           cluster?.jumpedTo(revision);
-          isProgressDue = false;
+          isProgressDue = isMarkDue = false;
           yield* this.#deliverState(filter, consul, ages, options, { type: 'compacted', revision, new_cluster });
           continue;
+        }
+        if (isMarkDue) {
+          isProgressDue = isMarkDue = false;
+          yield { type: 'progress', revision: position, ...mark };
         }
         const hasEvents = next.revisions.length > 0;
         if (hasEvents && (yield* this.#deliver(next, watch, cluster, { consul, grouped }))) isProgressDue = false;
         if (cluster) yield* cluster.take(watch.position);
         const isSearching = !hasEvents && watch.isBehind;
         if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
-        if (isSearching) yield { type: 'progress', revision: watch.position };
+        if (isSearching) yield { type: 'progress', revision: watch.position, ...mark };
         quietSinceMs = this.#context.nowMs();
         // The ages describe the current state, so a watch that is behind does not report them.
         const reportsAges = !watch.isBehind && ages.isDue;
         const isIdle = !(isSearching || hasEvents);
         if (reportsAges || (isIdle && isProgressDue)) {
           isProgressDue = false;
-          yield { type: 'progress', revision: watch.position, ...ages.take() };
+          yield { type: 'progress', revision: watch.position, ...ages.take(), ...mark };
         }
         if (!isIdle) continue;
         isProgressDue = (await waiter.wait(this.#context.nowMs() + progress * 1_000)) === 'quiet';
@@ -201,9 +213,10 @@ export class Watching {
     filter: InstanceFilter,
     showsConsul: boolean,
     ages: CopyAgeReports,
-    { client, keep }: ServedOptions,
+    options: ServedOptions,
     opening?: WatchEvent,
   ): AsyncGenerator<WatchEvent, void> {
+    const { client, keep } = options;
     const { state, scheduler } = this.#context;
     const { revision } = state.position;
     const { services, name } = filter;
@@ -230,8 +243,7 @@ export class Watching {
       forget();
       free?.();
     }
-    if (copy_ages) return yield { type: 'synced', revision, copy_ages };
-    yield { type: 'synced', revision };
+    yield { type: 'synced', revision, ...(copy_ages && { copy_ages }), ...markOf(options) };
   }
 
   /** @param from see `ClusterEventCursor` */

@@ -52,8 +52,9 @@ export interface QueryResponse {
   readonly staleness?: number | undefined;
   /** Only the responses of lookups, lists and the catalog have this field of `ReadResponse`. */
   readonly copy_age?: number | undefined;
-  /** Only the responses of lookups, lists and the history have this field of `ReadResponse`. */
+  /** Only the responses of lookups, lists and the history have these two fields of `ReadResponse`. */
   readonly filtered?: boolean | undefined;
+  readonly visibility?: string | undefined;
 }
 
 export interface GetServiceResponse extends QueryResponse {
@@ -130,14 +131,16 @@ export function toReadRequest({ consistency, longPoll }: ReadOptions): WireReadR
 }
 
 export function toQueryResponse(response: ReadResponse<unknown>): QueryResponse {
-  const { revision, leader, staleness_ms, copy_age, filtered } = response;
-  return { revision, leader, staleness: staleness_ms === null ? undefined : staleness_ms / 1_000, copy_age, filtered };
+  const { revision, leader, staleness_ms, copy_age, filtered, visibility } = response;
+  const staleness = staleness_ms === null ? undefined : staleness_ms / 1_000;
+  return { revision, leader, staleness, copy_age, filtered, visibility };
 }
 
 export function fromQueryResponse<T>(response: QueryResponse, value: T): ReadResponse<T> {
-  const { revision, leader, staleness, copy_age, filtered } = response;
+  const { revision, leader, staleness, copy_age, filtered, visibility } = response;
   const staleness_ms = staleness === undefined ? null : Math.round(staleness * 1_000);
-  const read = { value, revision, leader: leader || null, staleness_ms, ...(filtered && { filtered }) };
+  const marks = { ...(filtered && { filtered }), ...(visibility && { visibility }) };
+  const read = { value, revision, leader: leader || null, staleness_ms, ...marks };
   // The sum of a Duration's seconds and nanoseconds can differ from the sent number in its last digits.
   return copy_age === undefined ? read : { ...read, copy_age: Math.round(copy_age * 1_000) / 1_000 };
 }

@@ -26,6 +26,7 @@ export interface ChangeMessage {
 
 interface PositionMessage {
   readonly copy_ages?: readonly CopyAge[] | undefined;
+  readonly visibility?: string | undefined;
 }
 
 /** One message of a watch stream. Only one of its kinds of event is set. */
@@ -87,7 +88,7 @@ export function toWatchResponse(event: StreamedEvent): WatchResponse {
   if (event.type === 'statuses') return { revision: event.revision, statuses: event.group };
   const { type, revision } = event;
   if (type === 'compacted') return { revision, compacted: { new_cluster: event.new_cluster === true } };
-  return { revision, [type]: { copy_ages: event.copy_ages } };
+  return { revision, [type]: { copy_ages: event.copy_ages, visibility: event.visibility } };
 }
 
 /** @returns `null` for an event that only a later version of the registry knows */
@@ -107,6 +108,6 @@ export function fromWatchResponse({
   if (cluster) return { type: 'cluster', revision, event: cluster };
   const type = (['synced', 'progress'] as const).find((name) => others[name]);
   if (!type) return null;
-  const copy_ages = others[type]?.copy_ages;
-  return copy_ages?.length ? { type, revision, copy_ages } : { type, revision };
+  const { copy_ages, visibility } = others[type] ?? {};
+  return { type, revision, ...(copy_ages?.length && { copy_ages }), ...(visibility && { visibility }) };
 }

@@ -194,6 +194,8 @@ export type WatchEvent =
       readonly type: 'synced' | 'progress';
       readonly revision: number;
       readonly copy_ages?: readonly CopyAge[] | undefined;
+      /** Stands for what the token sees. It is absent if the token neither limits reading nor names a further environment. */
+      readonly visibility?: string | undefined;
     };
 
 /** An event of the registry itself. Only a watch with `cluster_events: true` gets these events. */

@@ -304,6 +304,8 @@ export interface ReadResponse<T> {
   readonly copy_age?: number | undefined;
   /** Present if the token may read only some services, so that the result omits all others. */
   readonly filtered?: true | undefined;
+  /** The id of the token's visibility, as in the events of a watch. */
+  readonly visibility?: string | undefined;
 }
 
 export interface InstancePage {

@@ -17,6 +17,11 @@ export interface Visibility {
   /** Replaces the member's option `default-environment`. */
   readonly defaultEnvironment?: Environment | undefined;
   readonly limit?: ReadLimit | undefined;
+  /**
+   * Stands for what the caller's token sees, and is equal for tokens that see the same. Results and watches name it, so that
+   * a client notices when its next token sees other instances. The default visibility has no id.
+   */
+  readonly id?: string | undefined;
 }
 
 /** A filter inside a member. No client can set its `visibility`, and without one it hides nothing. */

@@ -1,5 +1,6 @@
 import { asRegistryError, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { onAbort } from '../../client/calls/ending.ts';
+import { visibilityIn } from '../../client/calls/watch-position.ts';
 import type { WatchCallOptions } from '../../client/calls/watches.ts';
 import { allEnvironments } from '../../shared/model/environment-names.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
@@ -80,6 +81,8 @@ export class RegionFollower implements Origin {
   #stream = new AbortController();
   #budget: CopyBudget | null = null;
   #revision: number | null = null;
+  /** The visibility of the reported state. */
+  #visibility: string | undefined;
   #datacenter: string | undefined;
   #wasAccepted = false;
   #wasConfirmed = false;
@@ -187,7 +190,7 @@ export class RegionFollower implements Origin {
     };
     this.#stream = new AbortController();
     let arriving = from === null ? this.#beginState(undefined) : null;
-    for await (const event of this.#events(query, this.#stream)) {
+    for await (const event of this.#events(query, this.#stream, this.#visibility)) {
       if (event.type === 'compacted') arriving = this.#beginState(event.new_cluster === true);
       else if (event.type === 'current') {
         const put = isCopied(event.record) && arriving?.budget.put(event.record, true).put;
@@ -196,6 +199,7 @@ export class RegionFollower implements Origin {
         if (arriving && event.type !== 'synced') throw new Error('The region sent a change before its whole state.');
         if (arriving) await this.#replaceState(arriving);
         else if ('record' in event && isCopied(event.record)) this.#apply(event.type, event.record);
+        if (arriving) this.#visibility = visibilityIn(event);
         arriving = null;
         this.#breaks = 0;
         this.#revision = event.revision;
@@ -208,7 +212,11 @@ export class RegionFollower implements Origin {
   }
 
   /** Yields the events of one stream. The client would resume a broken stream itself, but not from `#revision`. */
-  async *#events(query: InstanceWatchQuery, stream: AbortController): AsyncGenerator<WatchEvent, void> {
+  async *#events(
+    query: InstanceWatchQuery,
+    stream: AbortController,
+    knownVisibility?: string,
+  ): AsyncGenerator<WatchEvent, void> {
     let interruption: RegistryError | undefined;
     const onInterrupted = (error: RegistryError) => {
       interruption = error;
@@ -216,7 +224,7 @@ export class RegionFollower implements Origin {
     };
     const release = onAbort(this.#context.signal, () => stream.abort());
     try {
-      yield* this.#region.watch(query, { signal: stream.signal, onInterrupted });
+      yield* this.#region.watch(query, { signal: stream.signal, onInterrupted, knownVisibility });
     } finally {
       release();
     }

@@ -92,8 +92,10 @@ function parseEvent({ event: type, id, data = '' }: Readonly<Record<string, stri
       return { type, revision: parseRevision(revision), new_cluster: new_cluster === true || undefined };
     }
     case 'synced':
-    case 'progress':
-      return { type, revision: parseRevision(JSON.parse(data).revision) };
+    case 'progress': {
+      const { revision, visibility } = JSON.parse(data);
+      return { type, revision: parseRevision(revision), ...(typeof visibility === 'string' && { visibility }) };
+    }
     case 'closed': {
       const { error, message } = JSON.parse(data);
       throw new RegistryError(isErrorCode(error) ? error : 'service_unavailable', String(message));

@@ -447,8 +447,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 37,
     title: 'A present state that takes several turns is said to be of the revision at its end',
     file: 'src/member/service/watching.ts',
-    search: "    yield { type: 'synced', revision };",
-    replacement: "    yield { type: 'synced', revision: this.#context.state.position.revision };",
+    search: "    yield { type: 'synced', revision, ",
+    replacement: "    yield { type: 'synced', revision: this.#context.state.position.revision, ",
     caughtBy: [{ test: 'test/member/service/watching.gate.test.ts', named: 'takes several turns misses nothing' }],
   },
   {

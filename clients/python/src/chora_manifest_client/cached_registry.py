@@ -327,7 +327,7 @@ class CachedRegistry:
                 _logger.warning("returning instances from %.0f s ago: %s", age_seconds, error)
         else:
             self._end_outage()
-            view.load(name, found.instances, found.revision, requested_at, found.copy_age)
+            view.load(name, found.instances, found.revision, requested_at, found.copy_age, found.visibility)
             self._watch(view)
         finally:
             if is_first:

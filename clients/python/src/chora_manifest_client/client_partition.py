@@ -53,6 +53,10 @@ class ClientPartition:
         if since is not None and now - since >= _SHORTEST_SECONDS:
             self.began_at, self._ended_at = since, now
 
+    def forget(self) -> None:
+        """Awaits no instance that the next state lacks, because a state with another visibility may be hiding it."""
+        self.began_at = self._ended_at = float("-inf")
+
     def awaited_until(self, record: ServiceRecord, since: float) -> float:
         """Returns until when the view waits for a silent instance that the registry last confirmed at ``since``."""
         return min(self._ended_at + _ttl(record, "unhealthy_after"), since + self._keep_seconds)

@@ -32,11 +32,13 @@ class Lookup:
         revision: the revision of the local registry that the list shows.
         copy_age: the seconds since the copies in the list were last known to equal their region. With several regions, it
             is the greatest such age. It is ``None`` if the lookup used no copy.
+        visibility: stands for what the token sees, as in ``WatchEvent``.
     """
 
     instances: List[ServiceRecord]
     revision: int
     copy_age: Optional[float]
+    visibility: str = ""
 
 
 class LookupCalls:
@@ -70,7 +72,7 @@ class LookupCalls:
         if own := own_query(filters, environment, used):
             used = list(without_fallback(used, self._request_instances(name, own, consistency).instances, environment))
         is_local = NEAREST in filters and not any("datacenter" in record for record in used)
-        return Lookup(used, found.revision, None if is_local else found.copy_age)
+        return Lookup(used, found.revision, None if is_local else found.copy_age, found.visibility)
 
     def _request_instances(self, name: Optional[str], filters: Query, consistency: Optional[str] = None) -> Lookup:
         """The instances of one service, or all pages of all services, and a revision that they show at least."""
@@ -96,7 +98,8 @@ class LookupCalls:
                 raise not_a_registry("The server")
             cursor = following
         copy_age = max((each.copy_age for each in pages if each.copy_age is not None), default=None)
-        return Lookup([record for each in pages for record in each.instances], min(each.revision for each in pages), copy_age)
+        instances = [record for each in pages for record in each.instances]
+        return Lookup(instances, min(each.revision for each in pages), copy_age, pages[0].visibility)
 
 
 def lookup_in(response: Response) -> Lookup:
@@ -104,5 +107,6 @@ def lookup_in(response: Response) -> Lookup:
     age_ms = response.headers.get("x-manifest-copy-age-ms", "")
     revision = response.headers.get("x-manifest-index", "")
     if isinstance(response.content, list) and revision.isascii() and revision.isdigit():
-        return Lookup(response.content, int(revision), int(age_ms) / 1_000 if age_ms.isascii() and age_ms.isdigit() else None)
+        copy_age = int(age_ms) / 1_000 if age_ms.isascii() and age_ms.isdigit() else None
+        return Lookup(response.content, int(revision), copy_age, response.headers.get("x-manifest-visibility", ""))
     raise not_a_registry("The server")

@@ -42,6 +42,9 @@ _GROWTH_SECONDS = 0.05
 
 _SEVERAL_REGIONS = ("*", "all")
 
+#: No stream has this visibility, so the next watch starts over with the current state.
+_SEVERAL_VISIBILITIES = "several"
+
 
 class ServiceView:
     """The instances of some services, or of all, that meet a filter. Reads cost no request.
@@ -98,6 +101,8 @@ class ServiceView:
         self._latest_revision = -1
         #: The services may be from different clusters, so no revision is a position for all of them.
         self._is_mixed = False
+        #: The visibility with which the instances were read; ``None`` before the first response or state.
+        self._visibility: Optional[str] = None
         #: The services that the watch has covered since its latest event.
         self._watched: FrozenSet[str] = frozenset()
         self._event_at = float("-inf")
@@ -221,7 +226,13 @@ class ServiceView:
         return records
 
     def load(
-        self, name: Optional[str], records: Sequence[Any], revision: int, requested_at: float, copy_age: Optional[float] = None
+        self,
+        name: Optional[str],
+        records: Sequence[Any],
+        revision: int,
+        requested_at: float,
+        copy_age: Optional[float] = None,
+        visibility: str = "",
     ) -> None:
         """Takes the response to a request for one service, or for all. The watch continues from there."""
         with self._lock:
@@ -231,6 +242,12 @@ class ServiceView:
                 self._grow(requested_at)
             if self._latest_revision >= 0 and abs(revision - self._latest_revision) > _MAX_CHANGES:
                 self._is_mixed = True
+                self._renew_watch()
+            if self._visibility is None:
+                self._visibility = visibility
+            elif self._visibility != visibility:
+                self._visibility = _SEVERAL_VISIBILITIES
+                self._cut.forget()
                 self._renew_watch()
             self._latest_revision = revision
             found = _by_service(map(read_only, records))
@@ -320,7 +337,7 @@ class ServiceView:
         query = (*self.query, *(("service", name) for name in named), *([("grouped", "true")] if self._wants_groups else []))
         self._wants_groups = True
         initial, from_revision = (True, None) if begin < 0 or self._is_mixed else (False, begin)
-        watch = Watch(self._calls, query, initial, from_revision, None, self._interrupted, self._max_seconds)
+        watch = Watch(self._calls, query, initial, from_revision, None, self._interrupted, self._max_seconds, self._visibility)
         return watch, frozenset(names)
 
     def _run(self) -> None:
@@ -370,6 +387,9 @@ class ServiceView:
             if event.type == "synced":
                 found = _by_service(self._arriving)
                 self._arriving = []
+                if self._visibility not in (None, event.visibility):
+                    self._cut.forget()
+                self._visibility = event.visibility
                 self._is_mixed = self._is_mixed and self._needs_new_watch
                 # The state says nothing about services that the watch does not cover.
                 known = {*self._services, *self._reported.names, *found}

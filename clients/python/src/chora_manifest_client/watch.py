@@ -17,7 +17,7 @@ from .filters import matches_nothing
 from .member import Query, Request
 from .members import KnownMember
 from .registry_calls import RegistryCalls
-from .watch_events import PROGRESS, EventOrder, RepeatedClusterEvents, WatchEvent
+from .watch_events import PROGRESS, EventOrder, KnownVisibility, RepeatedClusterEvents, WatchEvent
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -46,6 +46,7 @@ class Watch:
         patience_seconds: Optional[float] = None,
         on_interrupted: Optional[Callable[[Exception], None]] = None,
         max_seconds: float = float("inf"),
+        visibility: Optional[str] = None,
     ) -> None:
         #: Limit for the client's timeout.
         self._max_seconds = max_seconds
@@ -58,6 +59,7 @@ class Watch:
         self._monotonic = calls.environment.monotonic
         self._ready: Deque[WatchEvent] = deque()
         self._order = EventOrder()
+        self._visibility = KnownVisibility(visibility)
         self._repetitions = RepeatedClusterEvents()
         self._known: Optional[KnownMember] = None
         #: Addresses where something that does not know the path responded, such as a proxy without its member.
@@ -173,7 +175,12 @@ class Watch:
             if stream is None or self._is_closed:
                 return
             for sent in stream.read():
-                self._ready.extend(filter(self._repetitions.is_new, self._order.take(sent, self._delivered())))
+                delivered = self._delivered()
+                events = self._visibility.take(self._order.take(sent, delivered), delivered)
+                if events is None:
+                    self._drop_stream()
+                    return
+                self._ready.extend(filter(self._repetitions.is_new, events))
                 self._note_event()
         except (ManifestError, ValueError) as problem:
             self._interrupted(problem)
@@ -191,6 +198,7 @@ class Watch:
         if self._is_closed:
             return
         self._sent_at = self._monotonic()
+        self._visibility.is_unchecked = True
         request = Request("GET", "/v1/watch", self._query + self._position(), dispensable=("cluster_events", "grouped"))
         self._calls.watch(known, request, self._opened, self._max_seconds)
         self._has_begun = True
@@ -206,9 +214,9 @@ class Watch:
     def _position(self) -> Query:
         # In the URL and not as Last-Event-ID: a proxy that drops a header must not make changes disappear.
         delivered = self._delivered()
-        if delivered is not None:
+        if delivered is not None and not self._visibility.needs_state:
             return (("from", str(delivered)),)
-        return (("initial", "true"),) if self._initial else ()
+        return (("initial", "true"),) if self._initial or self._visibility.needs_state else ()
 
     def _note_event(self) -> None:
         self._lost_at = None

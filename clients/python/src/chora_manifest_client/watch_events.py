@@ -41,6 +41,8 @@ class WatchEvent:
         cluster_event: only in ``cluster``: what happened to the registry.
         copy_ages: only in ``synced``: the name of each other region that the watch covers, with the seconds since its copy
             was last known to equal that region.
+        visibility: only in ``synced``: stands for what the token sees. It is empty if the token neither limits reading nor
+            names a further environment.
     """
 
     type: str
@@ -49,6 +51,7 @@ class WatchEvent:
     new_cluster: bool = False
     cluster_event: Optional[ClusterEvent] = None
     copy_ages: Tuple[Tuple[str, float], ...] = ()
+    visibility: str = ""
 
     @property
     def name(self) -> Optional[str]:
@@ -106,7 +109,7 @@ class EventOrder:
             self._state.append(WatchEvent("current", _record(data)))
             return []
         if sent.event == "synced":
-            state = self._state + [WatchEvent("synced", None, _revision(sent.id), copy_ages=_copy_ages(data))]
+            state = self._state + [_position("synced", _revision(sent.id), data)]
             self._state = []
             return state
         if sent.event == "cluster":
@@ -117,11 +120,37 @@ class EventOrder:
         if sent.event == PROGRESS or sent.event in CHANGES:
             revision = _revision(sent.id)
             if sent.event == PROGRESS:
-                return [WatchEvent(PROGRESS, None, max(revision, delivered or 0), copy_ages=_copy_ages(data))]
+                return [_position(PROGRESS, max(revision, delivered or 0), data)]
             if delivered is not None and revision <= delivered:
                 return []
             return [WatchEvent(sent.event, _record(data), revision)]
         return []  # an event of a later version
+
+
+class KnownVisibility:
+    """Makes a watch start over with the current state if it resumes with a token that sees other instances."""
+
+    def __init__(self, visibility: Optional[str]) -> None:
+        #: The visibility of the delivered events; ``None`` while it is unknown.
+        self._visibility = visibility
+        #: Whether the next stream must begin with the current state.
+        self.needs_state = False
+        #: Whether the current stream has not shown its visibility yet.
+        self.is_unchecked = True
+
+    def take(self, events: List[WatchEvent], delivered: Optional[int]) -> Optional[List[WatchEvent]]:
+        """Takes a result of ``EventOrder.take``. Returns the events to deliver, or ``None`` if the stream is of no use."""
+        if events and events[-1].type == "synced":
+            if self.needs_state:
+                events = [WatchEvent("compacted", None, delivered), *events]
+            self.needs_state = False
+        elif not (events and self.is_unchecked):
+            return events
+        elif self._visibility not in (None, events[-1].visibility):
+            self.needs_state = True
+            return None
+        self._visibility, self.is_unchecked = events[-1].visibility, False
+        return events
 
 
 class RepeatedClusterEvents:
@@ -146,6 +175,10 @@ def _cluster_event(data: Any) -> ClusterEvent:
     if isinstance(data.get("number"), int) and isinstance(data.get("at"), str):
         return cast(ClusterEvent, data)
     raise ValueError("an event of the registry without a number or a time")
+
+
+def _position(kind: str, revision: int, data: Any) -> WatchEvent:
+    return WatchEvent(kind, None, revision, copy_ages=_copy_ages(data), visibility=str(data.get("visibility", "")))
 
 
 def _copy_ages(data: Any) -> Tuple[Tuple[str, float], ...]:

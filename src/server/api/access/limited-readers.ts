@@ -1,5 +1,6 @@
 /** This file decides which reads a limited reader may ask for. `shared/model/visibility.ts` filters their results. */
 
+import type { IncomingHttpHeaders } from 'node:http';
 import { andThen } from '../../../shared/base/eventually.ts';
 import { nodeInstanceKey } from '../../../shared/consul/hosted-registration.ts';
 import { allServices, mayLookUp, type ReadLimit, readGrantOf } from '../../../shared/model/access/read-limits.ts';
@@ -8,7 +9,7 @@ import { invalidParameter, RegistryError } from '../../../shared/model/errors.ts
 import type { ServiceLookup } from '../../../shared/model/gateway.ts';
 import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
 import type { ClusterStatus, HealthReport, InstanceFilter } from '../../../shared/model/service.ts';
-import type { Rights } from '../../../shared/model/tokens.ts';
+import type { IdentityRecord, Rights } from '../../../shared/model/tokens.ts';
 import type { Operation } from '../operations.ts';
 import type { Identity } from './identity.ts';
 
@@ -90,6 +91,18 @@ export function checkListing({ scope }: { readonly scope: ListingScope }, reader
   if (scope.of !== 'service' || standsForNodes(scope.name) || scope.name === '') return;
   const other = scope.standIn ?? scope.distinctName;
   if (other === undefined || !mayLookUp(reader.readLimit, other)) checkLookup(scope, reader);
+}
+
+/**
+ * A host agent of release 0.6 or earlier shows all services of its host to every token whose identity it can read. Its
+ * requests have neither `User-Agent` nor `Accept`. Only a refusal makes it forget what it knew about a token.
+ */
+export function refuseEarlierAgent({ name, read_services }: IdentityRecord, headers: IncomingHttpHeaders): void {
+  if (!read_services || (headers['user-agent'] ?? headers.accept) !== undefined) return;
+  throw new RegistryError(
+    'forbidden',
+    `A host agent of release 0.6 or earlier cannot apply the --read-services of the token "${name}". Upgrade the agent. If this request is from another program, add the header "User-Agent".`,
+  );
 }
 
 /** Findings quote instances and addresses. */

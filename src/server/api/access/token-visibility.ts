@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto';
+import type { ReadLimit } from '../../../shared/model/access/read-limits.ts';
 import { isFurther } from '../../../shared/model/environment-names.ts';
 import type { Environment } from '../../../shared/model/records.ts';
 import { defaultVisibility, naming, type Visibility } from '../../../shared/model/visibility.ts';
@@ -24,7 +26,14 @@ function derived({ readLimit: limit, grants, environments }: Identity): Visibili
   const all = [...new Set(rules.flatMap((rule): readonly (string | undefined)[] => rule.environments ?? [undefined]))];
   const [first] = all;
   const defaultEnvironment = all.length === 1 && isFurther(first) ? (first as Environment) : undefined;
-  return naming(limit || defaultEnvironment ? { named: [], defaultEnvironment, limit } : defaultVisibility, [
-    defaultEnvironment,
-  ]);
+  if (!limit && !defaultEnvironment) return defaultVisibility;
+  return naming({ named: [], defaultEnvironment, limit, id: idOf(limit, defaultEnvironment) }, [defaultEnvironment]);
+}
+
+/** Returns 16 hexadecimal digits, which do not depend on the order of the rules, the patterns or the environments. */
+function idOf(limit: ReadLimit | undefined, defaultEnvironment: Environment | undefined): string {
+  const grants = limit?.grants.map(({ services, environments }) =>
+    JSON.stringify([services.toSorted(), environments?.toSorted()]),
+  );
+  return hash('sha256', JSON.stringify([grants?.sort(), limit?.nodeId, defaultEnvironment])).slice(0, 16);
 }

@@ -6,6 +6,7 @@ import { RegistryError } from '../../../shared/model/errors.ts';
 import { isPeerRegion, listedDatacenter } from '../../../shared/model/regions/listed-regions.ts';
 import { ChangedRights } from '../access/access.ts';
 import type { Identity } from '../access/identity.ts';
+import { visibilityOf } from '../access/token-visibility.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { Call, Freshness } from '../call.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
@@ -63,12 +64,19 @@ function runListing(
   });
 }
 
+/** The shifts stay small, because some clients read an index into 31 bits. */
+const shiftPerUpdate = 2 ** 14;
+
 /**
- * Returns the number that is added to the indexes of a token. An update that changes what the token sees has no revision,
- * and Consul's clients ignore a response with an index that they know. So such an update must raise the indexes.
+ * Returns the number that is added to the indexes of a token. Consul's clients ignore a response with an index that they
+ * know, and neither the update nor the replacement of a token has a revision. So each visibility has its own indexes, and
+ * an update raises them.
  */
-function indexShiftOf({ visibilityRevision, updates = 0 }: Identity): number {
-  return visibilityRevision === undefined ? 0 : updates;
+function indexShiftOf(identity: Identity): number {
+  const { visibilityRevision, updates = 0 } = identity;
+  const { id } = visibilityOf(identity);
+  const ofVisibility = id === undefined ? 0 : 1 + (Number.parseInt(id.slice(0, 8), 16) % (shiftPerUpdate - 1));
+  return ofVisibility + (visibilityRevision === undefined ? 0 : updates * shiftPerUpdate);
 }
 
 /** The message begins as that of Consul, because clients look for those words. */

@@ -10,10 +10,11 @@ import { checksum } from '../../../consensus/log-encoding/checksum.ts';
  * Returns the ETag of a response: its revision and a checksum of the query. The tag is weak (RFC 9110, 8.8.1), because
  * a heartbeat can change `last_heartbeat` without a new revision. All members compute the same tag, so a client can
  * revalidate at any member.
- * @param ofCaller tells apart the callers that get different results for the same query
+ * @param visibility the id of the caller's visibility, because the change of a token takes no revision
  */
-export function entityTag(revision: number, question: readonly unknown[] | number, ofCaller = 0): string {
-  return `W/"${revision}-${(typeof question === 'number' ? question : checksumOfQuestion(question)) + ofCaller}"`;
+export function entityTag(revision: number, question: readonly unknown[] | number, visibility?: string): string {
+  const ofQuestion = typeof question === 'number' ? question : checksumOfQuestion(question);
+  return `W/"${revision}-${ofQuestion}${visibility ? `-${visibility}` : ''}"`;
 }
 
 export function checksumOfQuestion(question: readonly unknown[]): number {

@@ -43,8 +43,8 @@ export function eventText(event: StreamedEvent): string {
     }
     case 'synced':
     case 'progress': {
-      const { type, revision, copy_ages } = event;
-      return `id: ${revision}\nevent: ${type}\ndata: ${JSON.stringify({ revision, copy_ages })}\n\n`;
+      const { type, revision, copy_ages, visibility } = event;
+      return `id: ${revision}\nevent: ${type}\ndata: ${JSON.stringify({ revision, copy_ages, visibility })}\n\n`;
     }
     case 'cluster':
       return `id: ${event.revision}\nevent: cluster\ndata: ${JSON.stringify(event.event)}\n\n`;

@@ -1,5 +1,4 @@
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
-import { memoize } from '../../../shared/base/memoize.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   longPollParameters,
@@ -17,8 +16,6 @@ import { regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../../shared/model/service.ts';
 import { parseInstanceId, parseName } from '../../../shared/model/validation/validation.ts';
 import { type Verdict, verdictsOf } from '../../../shared/model/verdict.ts';
-import { defaultVisibility, type Visibility } from '../../../shared/model/visibility.ts';
-import { visibilityOf } from '../access/token-visibility.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
@@ -178,10 +175,6 @@ function withInstances(
   return andThen(request.call.run(operations.instances, lookup, lookup.freshness), (result) => respond(result, lookup));
 }
 
-const checksumOfVisibility = memoize(new WeakMap<Visibility, number>(), (visibility: Visibility) =>
-  checksumOfQuestion([visibility]),
-);
-
 /**
  * Sends a result, or 304 if the client's copy is still current.
  * @param question the query or its checksum, which becomes part of the ETag
@@ -195,17 +188,11 @@ export function show<T extends object>(
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
 ): Eventually<void> {
-  // The change of a token takes no revision, but can change the result. A gateway knows only whether it is filtered,
-  // so it cannot confirm the copy of a filtered result.
-  const visibility = visibilityOf(request.call.identity);
-  const ofCaller =
-    visibility === defaultVisibility ? Number(result.filtered ?? false) : checksumOfVisibility(visibility);
-  const canConfirm = visibility !== defaultVisibility || !result.filtered;
-  const tag = entityTag(result.revision, question, ofCaller);
+  const tag = entityTag(result.revision, question, result.visibility);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.
   reply.header('etag', tag).header('cache-control', 'no-cache');
-  if (canConfirm && namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
+  if (namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
   return sendJson(request, reply, body, json);
 }
 
@@ -233,9 +220,10 @@ export function sendJson<T extends object>(
 }
 
 export function sayHowFresh(reply: RestReply, result: ReadResponse<unknown>): void {
-  const { revision, leader, staleness_ms, copy_age, filtered } = result;
+  const { revision, leader, staleness_ms, copy_age, filtered, visibility } = result;
   reply.header('x-manifest-index', revision);
   if (filtered) reply.header('x-manifest-filtered', 'true');
+  if (visibility) reply.header('x-manifest-visibility', visibility);
   if (leader !== null) reply.header('x-manifest-leader', leader);
   if (staleness_ms !== null) reply.header('x-manifest-staleness-ms', staleness_ms);
   if (copy_age !== undefined) reply.header('x-manifest-copy-age-ms', Math.round(copy_age * 1_000));

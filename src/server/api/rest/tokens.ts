@@ -1,3 +1,4 @@
+import { refuseEarlierAgent } from '../access/limited-readers.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
@@ -19,7 +20,11 @@ import {
 import { actionRoute, resultRoute, row } from './uncached-routes.ts';
 
 export const tokenRoutes: readonly Route[] = [
-  resultRoute(whoAmI),
+  row(whoAmI, async ({ call, headers }, reply) => {
+    const identity = await call.run(operations.whoAmI, undefined);
+    refuseEarlierAgent(identity, headers);
+    reply.send(identity);
+  }),
   row(createToken, async (request, reply) => {
     // An ignored `?valid_seconds=60` would make a token that never expires.
     refuseOtherParameters(request, []);

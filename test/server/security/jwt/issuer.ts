@@ -56,6 +56,7 @@ export function trusting(rules: readonly object[], dataDir: string | null = null
   );
   onTestFinished(() => workloads.close());
   return {
+    workloads,
     state: () => workloads.states()[0],
     states: () => workloads.states(),
     async identify(token: Promise<string>): Promise<Outcome> {

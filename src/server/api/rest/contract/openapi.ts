@@ -9,6 +9,7 @@ import {
   type ResponseHeader,
   requestHeaders,
   responseHeaders,
+  visibilityHeaders,
 } from './parameters.ts';
 import { type JsonSchema, jsonSchemaOf, jsonSchemas, type SchemaName } from './schemas.ts';
 
@@ -356,7 +357,7 @@ function addError(
     description: codes.map((code) => `${code}: ${meanings[code]}.`).join(' '),
     headers: headersOf([
       ...errorHeaders(httpStatus, codes),
-      ...(isFresh ? (['X-Manifest-Staleness-Ms', 'X-Manifest-Copy-Age-Ms', 'X-Manifest-Filtered'] as const) : []),
+      ...(isFresh ? (['X-Manifest-Staleness-Ms', 'X-Manifest-Copy-Age-Ms', ...visibilityHeaders] as const) : []),
     ]),
     content: {
       'application/json': {

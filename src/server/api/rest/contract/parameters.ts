@@ -158,6 +158,9 @@ const index = z.string().regex(/^\d+$/);
 /** The headers that every response has. */
 export const headersOfAll = ['X-Request-Id', 'X-Manifest-Index', 'X-Manifest-Leader'] as const;
 
+/** The headers of a lookup that depend on what the caller's token sees. */
+export const visibilityHeaders = ['X-Manifest-Filtered', 'X-Manifest-Visibility'] as const;
+
 export const responseHeaders = {
   'X-Request-Id': { schema: z.string(), description: 'Id of the request in the logs.', always: true },
   'X-Manifest-Index': {
@@ -178,6 +181,10 @@ export const responseHeaders = {
   'X-Manifest-Filtered': {
     schema: z.literal('true'),
     description: 'Present if the token may read only some services, so that the response omits all others.',
+  },
+  'X-Manifest-Visibility': {
+    schema: z.string(),
+    description: 'Stands for what the token sees, like the field `visibility` in the events of a watch.',
   },
   'X-Manifest-Cursor': { schema: z.string(), description: 'Cursor of the next page. Absent on the last page.' },
   'X-Total-Count': { schema: index, description: 'Number of results on all pages.' },

@@ -13,6 +13,7 @@ import { catalogLimit, catalogStatus, searchLimit } from '../../../../shared/mod
 import { operations } from '../../operations.ts';
 import { scrapeKeys } from '../../prometheus-targets.ts';
 import { type ApiEndpoint, readResponses } from './endpoint.ts';
+import { visibilityHeaders } from './parameters.ts';
 
 /** This file declares the endpoints that read the registry. */
 
@@ -23,7 +24,7 @@ const reads = {
   headers: ['If-None-Match'],
 } as const satisfies Partial<ApiEndpoint>;
 
-const lookupHeaders = ['X-Manifest-Copy-Age-Ms', 'X-Manifest-Filtered'] as const;
+const lookupHeaders = ['X-Manifest-Copy-Age-Ms', ...visibilityHeaders] as const;
 const pageHeaders = ['X-Total-Count', 'X-Manifest-Cursor', 'Link', 'X-Manifest-Copy-Age-Ms'] as const;
 
 export const getCatalog = {
@@ -62,7 +63,7 @@ export const listInstances = {
     'fields',
     ...longPollParameters,
   ],
-  responses: readResponses('A page of instances.', 'ShownInstances', [...pageHeaders, 'X-Manifest-Filtered']),
+  responses: readResponses('A page of instances.', 'ShownInstances', [...pageHeaders, ...visibilityHeaders]),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { status: 'serving', tag: ['core'], limit: 100 },
 } as const satisfies ApiEndpoint;
@@ -184,7 +185,7 @@ export const getHistory = {
     'consistency',
     ...longPollParameters,
   ],
-  responses: readResponses('A page of changes.', 'History', ['X-Manifest-Filtered']),
+  responses: readResponses('A page of changes.', 'History', visibilityHeaders),
   errors: ['not_found', 'rate_limit_exceeded'],
   example: { service: ['billing'], grouped: true },
 } as const satisfies ApiEndpoint;
@@ -228,7 +229,7 @@ export const findCapabilities = {
     'Ranks the services that are up by their names, descriptions, tags and tools, and returns one instance of each.',
   query: ['task', 'interface', 'version', 'environment', 'limit', 'consistency'],
   limit: searchLimit.default(defaultCapabilityLimit),
-  responses: readResponses('One instance of each service, best first.', 'ShownInstances', ['X-Manifest-Filtered']),
+  responses: readResponses('One instance of each service, best first.', 'ShownInstances', visibilityHeaders),
   example: { task: 'invoice' },
 } as const satisfies ApiEndpoint;
 

@@ -52,6 +52,10 @@ export const schemas = {
         .describe(
           'For each other region that the watch covers: the seconds since its copy was last known to equal it.',
         ),
+      visibility: z
+        .string()
+        .optional()
+        .describe('Stands for what the token sees. Present if it limits reading or names a further environment.'),
     })
     .describe('Position in the history.'),
   Compacted: z

@@ -93,7 +93,8 @@ test('a host gets the limit of its invitation', async () => {
   const invited = await run(['nodes', 'invite', 'db-*', '--read-services', 'billing', ...flags]);
   const [secret, token] = [JSON.parse(invited.out).invitation.split('.')[1], newToken()];
   await secured.ask(null, 'POST', '/v1/enrolments', { secret, node: 'db-1', token_hash: hashOf(token) });
-  expect((await secured.ask(token, 'GET', '/v1/whoami')).body).toMatchObject({
+  const identity = await run(['whoami', '--url', secured.url, '--token', token, '--ca', caFile(), '--json']);
+  expect(JSON.parse(identity.out)).toMatchObject({
     node: 'db-1',
     read_services: ['billing'],
   });
