@@ -61,7 +61,7 @@ function recordOf({ kind, name, id, version, address, tag, colour, environment }
   };
 }
 
-function serviceOf({ name, id, address, tag, colour, environment }: Life) {
+export function serviceOf({ name, id, address, tag, colour, environment }: Life) {
   const key = furtherEnvironments.includes(environment ?? '') ? 'manifest_environment' : 'environment';
   return { ID: id, Name: name, Address: address, Port: 80, Tags: [tag, colour], Meta: { [key]: environment } };
 }
@@ -137,6 +137,15 @@ export class History {
   /** Registers an instance that each viewer sees. A watch that has sent it has sent all earlier changes. */
   fence(): Step {
     return this.#register({ kind: 'permanent', name: 'web', colour: 'blue', version: '1.0.0' });
+  }
+
+  /** Returns an instance for a real host agent. The later changes of the history leave it alone. */
+  addOwn(): Life {
+    const random = this.#random;
+    const environment = random.pick([...releasedEnvironments, ...furtherEnvironments, '']) || undefined;
+    const life = this.#newLife({ kind: 'hosted', name: random.pick(services), environment });
+    this.#listed.delete(life);
+    return life;
   }
 
   /** Returns the names and addresses that occur only in instances which the viewer does not see. */

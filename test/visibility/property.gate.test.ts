@@ -77,8 +77,13 @@ test.each(cases)(
     }
     await trial.checkRefusedWatches();
     await askEach(trial, otherReads, turn);
-    // The writes come last, because an accepted write reaches only the large cluster.
-    if (isLimited(viewer)) await askEach(trial, writes, turn);
+    if (isLimited(viewer)) {
+      expect(await trial.checkOwnStateOfAgent()).toContain(200);
+      // The writes come late, because an accepted write reaches only the large cluster.
+      await askEach(trial, writes, turn);
+      // A lookup that the agent does not remember waits 7 s for a member.
+      if (isLongRun) expect(await trial.checkMemoryOfAgent()).toBeGreaterThan(0);
+    }
     expect(trial.findings).toEqual([]);
   },
   300_000,

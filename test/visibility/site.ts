@@ -13,8 +13,10 @@ import { directoryWith } from '../agent/config/directories.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { apisOf, startMember } from '../server/api/dns/dns-member.ts';
 import { destroySession } from '../server/http2/destroy-session.ts';
+import { inSeconds, newKey, saved, trusting } from '../server/security/jwt/issuer.ts';
 import { type Answer, type Entrance, type HttpRequest, sendHttp } from './channels.ts';
 import { region } from './history.ts';
+import type { Viewer } from './viewers.ts';
 
 const host = '127.0.0.1';
 const logger = pino({ level: 'silent' });
@@ -26,13 +28,51 @@ export type EntranceName = (typeof entrances)[number];
 
 /** A cluster of one member in this process, with a gateway and a host agent. It runs until the test ends. */
 export interface Site extends Readonly<Record<EntranceName, Entrance>> {
+  readonly fronts: Fronts;
   readonly tokens: { readonly admin: string; readonly viewer: string };
   /** Writes as an admin. @throws if the member refuses the write */
   write(request: HttpRequest): Promise<Answer>;
   advance(durationMs: number): Promise<void>;
+  /** Starts the agent of a further node, which has the admin's token. */
+  startHost(node: string): Promise<Entrance>;
+  /** Leaves the agents without a member. */
+  closeMember(): Promise<void>;
 }
 
-async function sendWrite(entrance: Entrance, token: string, request: HttpRequest): Promise<Answer> {
+/** The programs in front of the member, which can be those of another release. */
+export const currentFronts = { serveGateway, HostAgent, readConfiguration };
+
+export type Fronts = typeof currentFronts;
+
+export interface SitePlan {
+  /** The rights of the viewer's token, or of each rule of its JWT. */
+  readonly rights: readonly Viewer['rights'][];
+  readonly hasJwt: boolean;
+  readonly flags: Record<string, string>;
+  readonly fronts: Fronts;
+}
+
+/** Returns an issuer with one rule for each of the rights, and a JWT that matches all of them. */
+async function issuerOf(rights: SitePlan['rights']) {
+  const [key, issuer] = [await newKey('k'), 'https://issuer.example'];
+  const base = { issuer, audience: 'manifest', claims: { sub: 'viewer' }, keys: saved({ keys: [key.jwk] }) };
+  const rules = rights.map(({ read_services, ...others }) => ({ ...base, ...others, 'read-services': read_services }));
+  const jwt = await key.sign({ iss: issuer, sub: 'viewer', exp: inSeconds(3_600) });
+  return { issuers: trusting(rules).workloads, jwt };
+}
+
+async function startAgent(fronts: Fronts, member: Entrance, node: string, token: string): Promise<Entrance> {
+  const [http = 0, dns = 0] = await freePorts(2);
+  const directory = directoryWith({ 'agent.json': { node_name: node, advertise_addr: host, ports: { http, dns } } });
+  const readConfig = () => fronts.readConfiguration({ directories: [directory] });
+  const files = { config: await readConfig(), readConfig, dataDirectory: join(directory, 'data') };
+  const agent = new fronts.HostAgent({ urls: [member.url], token: () => token, log: logger, ...files });
+  await agent.start();
+  onTestFinished(() => agent.stop());
+  return { url: `http://${host}:${http}`, dispatcher: member.dispatcher, dnsPort: dns };
+}
+
+export async function sendWrite(entrance: Entrance, token: string, request: HttpRequest): Promise<Answer> {
   const answer = await sendHttp(entrance, token, request);
   if (answer.status < 300 && !answer.body.refused?.length) return answer;
   throw new Error(`${JSON.stringify(request)} has failed: ${JSON.stringify(answer.body)}`);
@@ -51,14 +91,14 @@ export async function openWriter(entrance: Entrance, token: string): Promise<Sit
     );
 }
 
-/** @param rights those of the viewer's token */
-export async function startSite(rights: object, flags: Record<string, string>): Promise<Site> {
+export async function startSite({ rights, hasJwt, flags, fronts }: SitePlan): Promise<Site> {
   const { member, clock, stop } = await startMember(undefined, undefined, flags);
   onTestFinished(stop);
-  const [restPort = 0, grpcPort = 0, dnsPort = 0, port = 0, xdsPort = 0, http = 0, dns = 0] = await freePorts(7);
+  const [restPort = 0, grpcPort = 0, dnsPort = 0, port = 0, xdsPort = 0] = await freePorts(5);
   const { locks, sources, audit, registry } = member;
   const { tokens, nodeInvitations } = registry;
-  const access = { tokens, nodeInvitations, audit, authToken: firstToken, anonymous: 'none' } as const;
+  const { issuers, jwt } = hasJwt ? await issuerOf(rights) : {};
+  const access = { tokens, nodeInvitations, audit, issuers, authToken: firstToken, anonymous: 'none' } as const;
   const apis = { ...apisOf(member), locks, sources, ...access };
   const [rest, grpc] = [createRestServer(apis), createGrpcServer(apis)];
   const dnsServer = new DnsServer({ ...apisOf(member), allowed: [] });
@@ -72,24 +112,18 @@ export async function startSite(rights: object, flags: Record<string, string>): 
   const createToken = async (body: object): Promise<string> =>
     (await sendWrite(direct, firstToken, { method: 'POST', path: '/v1/tokens', body })).body.token;
   const admin = await createToken({ name: 'operator', admin: true });
-  const viewer = await createToken({ name: 'viewer', ...rights });
+  const viewer = jwt ?? (await createToken({ name: 'viewer', ...rights[0] }));
   const interfaces = { REST: 'http://10.9.0.1:8500' };
   await registry.register({ name: 'manifest', id: 'node-1', version: '1.0.0', interfaces, permanent: true });
 
-  const gateway = await serveGateway(
+  const gateway = await fronts.serveGateway(
     { endpoints: [`${host}:${grpcPort}`], host, port, xdsPort, allowedHosts: [] },
     logger,
   );
   onTestFinished(() => gateway.stop());
 
   // The viewer's token may not register this node, so the agent only forwards.
-  const settings = { node_name: 'entrance', advertise_addr: host, ports: { http, dns } };
-  const directory = directoryWith({ 'agent.json': settings });
-  const readConfig = () => readConfiguration({ directories: [directory] });
-  const files = { config: await readConfig(), readConfig, dataDirectory: join(directory, 'data') };
-  const agent = new HostAgent({ urls: [direct.url], token: () => viewer, log: logger, ...files });
-  await agent.start();
-  onTestFinished(() => agent.stop());
+  const agent = await startAgent(fronts, direct, 'entrance', viewer);
 
   const [toMember, toGateway] = [
     http2.connect(`http://${host}:${grpcPort}`),
@@ -98,13 +132,16 @@ export async function startSite(rights: object, flags: Record<string, string>): 
   onTestFinished(
     async () => void (await Promise.all([dispatcher.destroy(), destroySession(toMember), destroySession(toGateway)])),
   );
-  const hasNoRights = Object.keys(rights).length === 0;
+  const hasNoRights = rights.every((each) => Object.keys(each).length === 0);
   return {
     member: { ...direct, grpc: toMember, xds: toMember, dnsPort: hasNoRights ? dnsPort : undefined },
     gateway: { url: `http://${host}:${port}`, dispatcher, xds: toGateway },
-    agent: { url: `http://${host}:${http}`, dispatcher, dnsPort: dns },
+    agent,
+    fronts,
     tokens: { admin, viewer },
     write: await openWriter(direct, admin),
     advance: (durationMs) => clock.advance(durationMs),
+    startHost: (node) => startAgent(fronts, direct, node, admin),
+    closeMember: () => rest.close(),
   };
 }

@@ -1,10 +1,11 @@
 import { operations } from '../../src/server/api/operations.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
-import { type Answer, sendHttp } from './channels.ts';
+import { type Answer, type HttpRequest, sendHttp } from './channels.ts';
 import { changesIn, comparable, differenceOf, unordered } from './comparable.ts';
 import { History, type Step, services, visiblePartOf } from './history.ts';
+import { claimsOn, hostSteps, ownNode, readsOfHost, withoutProcess } from './own-state.ts';
 import { openXds, type Probe, type Route } from './routes.ts';
-import { type EntranceName, entrances, type Site, startSite } from './site.ts';
+import { currentFronts, type EntranceName, entrances, type Site, sendWrite, startSite } from './site.ts';
 import { randomTopic } from './topics.ts';
 import { isLimited, lookups, mayName, otherOpenReads, sees, type Viewer } from './viewers.ts';
 import { Watch, type WatchPlan } from './watches.ts';
@@ -21,6 +22,8 @@ export type Ending = (fence: string) => Promise<void>;
  */
 export class Trial {
   readonly findings: string[] = [];
+  /** The findings in which a response has a hidden name or address. */
+  readonly leaks: string[] = [];
   readonly history: History;
   readonly #viewer: Viewer;
   readonly #random: SimulatedRandom;
@@ -28,6 +31,8 @@ export class Trial {
   readonly #small: Site;
   /** The revisions of both sites before the history. */
   readonly #beginnings = new Map<Site, number>();
+  /** The lookups that the agent may have remembered, for the admin and for the viewer. */
+  readonly #askedAtAgent: Probe[] = [];
   #marks: readonly string[] = [];
 
   private constructor(viewer: Viewer, random: SimulatedRandom, large: Site, small: Site) {
@@ -38,11 +43,13 @@ export class Trial {
     this.#small = small;
   }
 
-  static async start(viewer: Viewer, seed: number): Promise<Trial> {
+  static async start(viewer: Viewer, seed: number, fronts = currentFronts): Promise<Trial> {
     const random = new SimulatedRandom(`${seed} ${viewer.title}`);
     const flags = random.chance(0.3) ? { 'default-environment': 'production' } : {};
-    const { read_services: _, ...unlimited } = viewer.rights;
-    const trial = new Trial(viewer, random, await startSite(viewer.rights, flags), await startSite(unlimited, flags));
+    const rights = (viewer.rules ?? [viewer]).map((rule) => rule.rights);
+    const plan = { rights, hasJwt: viewer.rules !== undefined, flags, fronts };
+    const unlimited = rights.map(({ read_services: _, ...others }) => others);
+    const trial = new Trial(viewer, random, await startSite(plan), await startSite({ ...plan, rights: unlimited }));
     for (const site of [trial.#large, trial.#small]) trial.#beginnings.set(site, await revisionOf(site));
     return trial;
   }
@@ -73,6 +80,7 @@ export class Trial {
     // The admin's request fills the caches.
     const ofAdmin = isRead ? await probe.send(large[entrance], large.tokens.admin) : null;
     const answer = await probe.send(large[entrance], large.tokens.viewer);
+    if (mayBeRemembered(route, entrance)) this.#askedAtAgent.push(probe);
     const result = { answer, hasHidden: hasMore(ofAdmin, answer) };
     const isReport = isRead && (probe.asksForReport || ![...lookups, ...otherOpenReads].includes(name));
     if (!isLimited(viewer) && (isReport || name === 'history' || route.showsAllEnvironments)) return result;
@@ -104,6 +112,11 @@ export class Trial {
     return isLimited(this.#viewer) && (isReport || (service !== undefined && !mayName(this.#viewer, service)));
   }
 
+  /** Whether requests may name all environments. The released gateway does not know that parameter. */
+  #asksForAll(entrance: EntranceName): boolean {
+    return isLimited(this.#viewer) && (entrance !== 'gateway' || this.#large.fronts === currentFronts);
+  }
+
   /** Both clusters run the same code, so they could agree on a wrong list. This check relies on the rule alone. */
   async checkList(): Promise<void> {
     const { member, tokens } = this.#large;
@@ -123,7 +136,7 @@ export class Trial {
     const queries = [{}, { tag: 'blue' }, { status: 'up' }, { service: 'web' }, { version: '^1' }];
     const endings: Ending[] = [];
     for (const [entrance, protocol] of watchPlaces) {
-      const wide = isLimited(this.#viewer) && this.#random.chance(0.7) && { include_environment: '*' };
+      const wide = this.#asksForAll(entrance) && this.#random.chance(0.7) && { include_environment: '*' };
       const query = { ...this.#random.pick(queries), ...wide, ...(this.#random.chance(0.5) && { datacenter: '*' }) };
       const open = async (site: Site, holder: keyof Site['tokens']) => {
         const from = start === 'with the state' ? undefined : this.#beginnings.get(site);
@@ -160,7 +173,7 @@ export class Trial {
   /** Opens long polls. A hidden change may end them early, so only their marks count. */
   async openLongPolls(): Promise<Ending> {
     const site = this.#large;
-    const wide = isLimited(this.#viewer) ? '&include_environment=*' : '';
+    const wide = this.#asksForAll('gateway') ? '&include_environment=*' : '';
     const paths = [`/v1/services?limit=1000${wide}`, `/v1/services/web/instances?${wide}`, '/v1/health/state/any?'];
     const polls = [];
     for (const path of paths) {
@@ -197,15 +210,63 @@ export class Trial {
     };
   }
 
+  /**
+   * Registers services at a further agent of each site. It serves `agent/…` without a member, so it applies the limit itself.
+   * @returns the statuses of the viewer's reads
+   */
+  async checkOwnStateOfAgent(): Promise<Set<number>> {
+    const [viewer, large, small] = [this.#viewer, this.#large, this.#small];
+    const [host, smallHost] = [await large.startHost(ownNode), await small.startHost(ownNode)];
+    const steps = hostSteps(this.history, this.#random);
+    for (const { life, request } of steps) {
+      await sendWrite(host, large.tokens.admin, request);
+      if (sees(viewer, life)) await sendWrite(smallHost, small.tokens.admin, request);
+    }
+    this.#marks = this.history.marksHiddenFrom(viewer);
+    const ask = async (request: HttpRequest) => {
+      const answer = await sendHttp(host, large.tokens.viewer, request);
+      this.#search(`The agent's own ${JSON.stringify(request)}`, answer, JSON.stringify(request));
+      return answer;
+    };
+    const lives = [...new Set(steps.map(({ life }) => life))];
+    const statuses = new Set<number>();
+    for (const request of readsOfHost(lives, this.#random)) {
+      const [answer, expected] = [await ask(request), await sendHttp(smallHost, small.tokens.viewer, request)];
+      this.#compare(`The agent's own ${request.path}`, withoutProcess(answer), withoutProcess(expected));
+      statuses.add(answer.status);
+    }
+    const read = (list: string) => sendHttp(host, large.tokens.admin, { method: 'GET', path: `/v1/agent/${list}` });
+    const before = [await read('services'), await read('checks')];
+    if (before.some(({ status }) => status !== 200)) throw new Error('The agent refuses the reads of an admin.');
+    for (const life of lives) if (!sees(viewer, life)) for (const request of claimsOn(life)) await ask(request);
+    this.#compare("The agent's state after the claims", [await read('services'), await read('checks')], before);
+    return statuses;
+  }
+
+  /**
+   * Ends the large cluster, and repeats the lookups at its agent, which then has only its memory.
+   * @returns how many of them the agent has served
+   */
+  async checkMemoryOfAgent(): Promise<number> {
+    const { agent, tokens, closeMember } = this.#large;
+    await closeMember();
+    const answers = this.#askedAtAgent.map(async (probe) => {
+      const answer = await probe.send(agent, tokens.viewer);
+      this.#search(`The agent's memory, ${probe.text}`, answer, probe.text);
+      return answer;
+    });
+    return (await Promise.all(answers)).filter(({ headers }) => headers['x-consul-knownleader'] === 'false').length;
+  }
+
   /** @param allowed a text whose marks the response may repeat */
   #search(what: string, response: unknown, allowed = ''): void {
     const text = JSON.stringify(response);
     const mark = this.#marks.find((each) => text.includes(each) && !allowed.includes(each));
     if (mark === undefined) return;
     const at = text.indexOf(mark);
-    this.findings.push(
-      `${what}: the response has the hidden ${mark} in ${text.slice(Math.max(0, at - 200), at + 100)}`,
-    );
+    const leak = `${what}: the response has the hidden ${mark} in ${text.slice(Math.max(0, at - 200), at + 100)}`;
+    this.findings.push(leak);
+    this.leaks.push(leak);
   }
 
   #compare(what: string, actual: unknown, expected: unknown): void {
@@ -213,6 +274,9 @@ export class Trial {
     if (difference) this.findings.push(`${what}: ${difference}`);
   }
 }
+
+const mayBeRemembered = (route: Route, entrance: EntranceName): boolean =>
+  entrance === 'agent' && lookups.includes(nameOf(route));
 
 function hasMore(ofAdmin: Answer | null, { status, body = '' }: Answer): boolean {
   return ofAdmin?.status === 200 && status !== 403 && JSON.stringify(ofAdmin.body).length > JSON.stringify(body).length;

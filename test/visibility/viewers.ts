@@ -28,6 +28,18 @@ export interface Viewer {
   };
   /** The environments whose instances the viewer sees, besides the instances that have none. */
   readonly environments: readonly string[];
+  /** A viewer with rules has a JWT that matches each of them. Its `rights` and `environments` are those of all rules. */
+  readonly rules?: readonly Rule[];
+}
+
+type Rule = Pick<Viewer, 'rights' | 'environments'>;
+
+function workload(title: string, ...rules: readonly Rule[]): Viewer {
+  const all = (list: 'write' | 'read_services' | 'environments') => rules.flatMap(({ rights }) => rights[list] ?? []);
+  const node = rules.find(({ rights }) => rights.node)?.rights.node;
+  const lists = { write: all('write'), read_services: all('read_services'), environments: all('environments') };
+  const environments = rules.flatMap((rule) => rule.environments);
+  return { title, rights: { ...lists, ...(node && { node }) }, environments, rules };
 }
 
 const limited = { write: ['web'], read_services: ['billing', 'shared-*'] };
@@ -39,10 +51,15 @@ export const plainViewer: Viewer = {
   environments: releasedEnvironments,
 };
 
-/** The gate has one limited reader for each entrance. */
+/** The gate has at least one limited reader for each entrance. */
 export const usualViewers: readonly Viewer[] = [
   plainViewer,
   { title: 'a reader in staging', rights: { ...limited, environments: ['staging'] }, environments: ['staging'] },
+  workload(
+    'a JWT that reads other services in each environment',
+    { rights: { write: ['web'], read_services: ['shared-*'], environments: ['staging'] }, environments: ['staging'] },
+    { rights: { read_services: ['billing'], environments: ['production'] }, environments: ['production'] },
+  ),
   {
     title: 'a reader in a preview',
     rights: { ...limited, environments: ['bob-on-staging-east'] },
@@ -63,19 +80,30 @@ export const furtherViewers: readonly Viewer[] = [
     rights: { ...limited, environments: ['production', 'pr-*-on-staging'] },
     environments: ['production', 'pr-1-on-staging', 'pr-2-on-staging', 'staging'],
   },
+  workload('a JWT in a preview', {
+    rights: { ...limited, environments: ['pr-1-on-staging'] },
+    environments: ['pr-1-on-staging', 'staging'],
+  }),
+  workload(
+    'a JWT of a node that reads one service in every environment',
+    { rights: { write: ['web'], read_services: ['billing'], node: 'host-a' }, environments: everywhere },
+    { rights: { read_services: ['shared-*'], environments: ['staging-east'] }, environments: ['staging-east'] },
+  ),
 ];
 
 export const isLimited = ({ rights }: Viewer): boolean => rights.read_services !== undefined;
 
 /** Whether the viewer may look up a service by this name. */
-export function mayName({ rights: { read_services, write = [], node } }: Viewer, name: string): boolean {
+export function mayName({ rights: { read_services, write = [], node } }: Rule, name: string): boolean {
   if (!read_services || name === 'manifest' || (name === 'manifest-agent' && node)) return true;
   return [...read_services, ...write].some((pattern) => new RegExp(`^${pattern.replace('*', '.*')}$`).test(name));
 }
 
 export function sees(viewer: Viewer, { name, environment, node }: Place): boolean {
   if (name === 'manifest-agent' && isLimited(viewer)) return node === viewer.rights.node;
-  return mayName(viewer, name) && (environment === undefined || viewer.environments.includes(environment));
+  return (viewer.rules ?? [viewer]).some(
+    (rule) => mayName(rule, name) && (environment === undefined || rule.environments.includes(environment)),
+  );
 }
 
 /** The reads that return instances. A limited reader may use them, and gets only what it sees. */
