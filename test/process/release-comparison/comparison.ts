@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { projectDirectory } from '../../harness/python.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
+import { buildPackage, latestRelease } from '../released-packages/packages.ts';
+import { type Difference, differencesOf, fieldsOf, fits, type Pattern } from './differences.ts';
+import { listedDifferences } from './listed-differences.ts';
+import { masked } from './masks.ts';
+import { type Side, startSide } from './side.ts';
+import type { Step } from './steps.ts';
+import { isVarying } from './varying.ts';
+
+/** The listed differences that any comparison has seen. */
+export const seenDifferences = new Set<Pattern>();
+
+const shown = (value: unknown): string => JSON.stringify(value)?.slice(0, 700);
+
+/** Sends each step to the latest release and to this build, and collects the differences that no list explains. */
+export class Comparison {
+  /** The first example of each difference, by its step and its place. */
+  readonly #faults = new Map<string, string>();
+  readonly #addedFields = new Map<string, string>();
+  /** The places at which any response of the release had a value. */
+  readonly #releasedFields = new Set<string>();
+  readonly sides: readonly [released: Side, built: Side];
+
+  private constructor(sides: readonly [Side, Side]) {
+    this.sides = sides;
+  }
+
+  /** @param options the variables of both members */
+  static async start(options: Readonly<Record<string, string>> = {}): Promise<Comparison> {
+    const released = await buildPackage(latestRelease);
+    return new Comparison(await Promise.all([startSide(released, options), startSide(projectDirectory, options)]));
+  }
+
+  /** A field is not new if the release returns it in other cases, as it does with `leader` or `draining`. */
+  get faults(): string[] {
+    const known = [...this.#addedFields].filter(([place]) => this.#releasedFields.has(place));
+    return [...this.#faults, ...known].map(([place, example]) => `${place}: ${example}`);
+  }
+
+  /** @returns the response of this build */
+  async send<Result>(step: Step<Result>): Promise<Result> {
+    const { title, isRead } = step;
+    // After the first fault, the test fails anyway, and need not wait for further reports.
+    const untilMs = performance.now() + (isRead && this.#faults.size === 0 ? patienceMs : 0);
+    for (;;) {
+      const responses = await Promise.all([step.send(this.sides[0]), step.send(this.sides[1])]);
+      const [released, built] = this.sides.map((side, at) => masked(responses[at], side));
+      const differences = differencesOf({ title, request: step.text, path: '', released, built }, isVarying);
+      const unlisted = differences.filter((each) => !listedDifferences.some((listed) => fits(listed, each)));
+      if (unlisted.some((each) => this.#isFault(each)) && performance.now() < untilMs) {
+        await sleep(100);
+        continue;
+      }
+      for (const path of fieldsOf(released)) this.#releasedFields.add(`${title}, ${path}`);
+      for (const listed of listedDifferences)
+        if (differences.some((each) => fits(listed, each))) seenDifferences.add(listed);
+      for (const difference of unlisted) this.#note(difference);
+      return responses[1];
+    }
+  }
+
+  async sendAll(steps: Iterable<Step>): Promise<void> {
+    for (const step of steps) await this.send(step);
+  }
+
+  #isFault({ title, path, isAddedField }: Difference): boolean {
+    return !isAddedField || this.#releasedFields.has(`${title}, ${path}`);
+  }
+
+  #note(difference: Difference): void {
+    const { title, request, path, released, built } = difference;
+    const [place, examples] = [`${title}, ${path}`, this.#isFault(difference) ? this.#faults : this.#addedFields];
+    if (!examples.has(place))
+      examples.set(place, `was ${shown(released)}, and is ${shown(built)}. Request: ${request}`);
+  }
+}

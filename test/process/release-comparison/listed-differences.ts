@@ -1,0 +1,85 @@
+/**
+ * The intended differences from the latest release. An entry may only be an addition, a corrected wrong result or a closed
+ * security hole. A difference that breaks a working program is a fault, and must not be listed.
+ */
+
+import { latestReleasedVersion } from '../released-programs.ts';
+import type { Pattern } from './differences.ts';
+
+interface Changes {
+  /** The titles of the routes and RPCs that the release lacks. They get no requests. */
+  readonly addedRoutes: readonly string[];
+  readonly differences: readonly Pattern[];
+}
+
+/** Only the entry of the latest release applies, so a new release begins with empty lists. */
+const since: Readonly<Record<string, Changes>> = {
+  '0.6.0': {
+    addedRoutes: ['gRPC /manifest.v1.Admin/CreateLimitedToken'],
+    differences: [
+      {
+        reason: 'Corrected: Envoy ignored the weights of instances, because it reads only those of endpoints.',
+        title: /^xDS/,
+        path: /\.lb_endpoints\[\]\.load_balancing_weight$/,
+        when: ({ released }) => released === null,
+      },
+      {
+        reason: 'Corrected: Envoy sent calls to drained or distant instances while better ones still worked.',
+        title: /^xDS/,
+        path: /^body\[\]\.policy$/,
+        when: ({ released, built }) => released === null && Object(built).overprovisioning_factor !== undefined,
+      },
+      {
+        reason: 'Added: a registration still succeeds, but warns about a tag that looks like an environment.',
+        path: /\.warnings(\[\+\])?$/,
+        when: ({ released, built }) =>
+          !released && [built].flat().every((each) => Object(each).field === 'metadata.tags'),
+      },
+      {
+        reason: 'Added: doctor warns about the same tags, and keeps its exit code.',
+        title: /^command doctor/,
+        path: /^body\[\+\]$/,
+        when: ({ built }) => Object(built).result === 'warning' && / tag "/.test(Object(built).details),
+      },
+      {
+        reason: 'Added: facts of the kind "change". The API of 0.6.0 says that a later release can add kinds.',
+        path: /facts\.change in \w+$/,
+      },
+      {
+        reason:
+          'Corrected: equal losses with different senders were stated as different reasons. One fact now names all.',
+        path: /facts\.loss in \w+$/,
+        when: ({ released, built }) => {
+          const named = [built].flat().flatMap((fact) => Object(fact).instances ?? Object(fact).subject);
+          return Array.isArray(released) && released.every(({ subject }) => named.includes(subject));
+        },
+      },
+      {
+        reason: 'Added: a prepared query also searches a further environment, so its index counts the changes there.',
+        title: /execute$/,
+        path: /^headers\.x-consul-index$/,
+        when: ({ request }) => /query\/(staging-|[\w-]+-on-)/.test(request),
+      },
+      {
+        reason: 'Added: the overview has a note on an environment from which an instance has moved away.',
+        path: /\.service_notes(\[\+\])?$/,
+        when: ({ released, built }) =>
+          !released && [built].flat().every((each) => / moved from /.test(Object(each).text)),
+      },
+      {
+        reason: 'Added: the number of notes includes those on moves.',
+        path: /\.service_notes_total$/,
+        when: ({ released, built }) => Number(built) > Number(released ?? 0),
+      },
+      {
+        reason: 'Added: the tools of MCP also accept the names of further environments.',
+        title: /^MCP tools\/list/,
+        path: /\.environment\.enum$/,
+        when: ({ built }) => built === undefined,
+      },
+    ],
+  },
+};
+
+export const addedRoutes: readonly string[] = since[latestReleasedVersion]?.addedRoutes ?? [];
+export const listedDifferences: readonly Pattern[] = since[latestReleasedVersion]?.differences ?? [];

@@ -1,0 +1,37 @@
+/** Takes a request for each entry in the tables of REST, gRPC, Consul's API and MCP, and for DNS and xDS. */
+
+import { claimId } from '../../../server/api/all-operations.ts';
+import type { SimulatedRandom } from '../../../simulation/random.ts';
+import type { Answer } from '../../../visibility/channels.ts';
+import type { Life } from '../../../visibility/history.ts';
+import type { Route } from '../../../visibility/routes.ts';
+import { randomTopic } from '../../../visibility/topics.ts';
+import { plainViewer } from '../../../visibility/viewers.ts';
+import { plainAnswer } from '../plain-answers.ts';
+import { adminToken } from '../side.ts';
+import { http, type Step } from '../steps.ts';
+import { tags } from './instances.ts';
+
+/** No instance has the last of these labels as a tag. */
+const labels = [...tags, 'qa', 'dev', 'v2-1', 'v1.2', 'old-on-staging'];
+
+/** The requests of the tables read the lock of a service, the key of an instance, and the key `a`. */
+export function* lockAndKeysOf(lives: readonly Life[]): Generator<Step> {
+  for (const name of new Set(lives.map((life) => life.name)))
+    yield http(`PUT /locks/${name}/claims/${claimId}`, { ttl: 900 });
+  const steps = ['a', ...lives.slice(0, 60).map(({ id }) => id)].map((id) => ({
+    KV: { Verb: 'set', Key: id, Value: btoa(id) },
+  }));
+  yield http('PUT /txn', steps);
+}
+
+export function requestFor(route: Route, random: SimulatedRandom, lives: readonly Life[]): Step<Answer> {
+  const topic = randomTopic(random, plainViewer, lives);
+  const probe = route.probe(random.chance(0.3) ? { ...topic, labels: [random.pick(labels)] } : topic);
+  return {
+    title: route.title,
+    text: probe.text,
+    isRead: route.operation.right === 'read',
+    send: async ({ entrance }) => plainAnswer(await probe.send(entrance, adminToken)),
+  };
+}
