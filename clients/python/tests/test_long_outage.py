@@ -3,16 +3,29 @@
 ``test/client/discovery/long-outage.gate.test.ts`` has the same cases.
 """
 
+import asyncio
 import json
+import threading
 import unittest
+from dataclasses import replace
 from typing import Any, List, Optional
 from unittest import mock
 
 import support  # noqa: F401
 from support.records import record
+from support.scripted_server import Behaviour, Received, refuse
 from test_cached_registry import UNAVAILABLE, Base
 
-from chora_manifest_client import CachedRegistry, UnavailableError, cached_registry, service_view
+from chora_manifest_client import (
+    CachedRegistry,
+    ManifestClient,
+    UnauthorizedError,
+    UnavailableError,
+    cached_registry,
+    service_view,
+)
+from chora_manifest_client.by_name import called_services
+from chora_manifest_client.environment import Environment
 from chora_manifest_client.event_stream import SentEvent
 from chora_manifest_client.member import Response
 from chora_manifest_client.watch_events import EventOrder
@@ -239,6 +252,58 @@ class AgeOfCopies(Base):
         self.assertEqual(ages(), [HOUR, HOUR + 120, HOUR + 600])
         receive("progress", {"copy_ages": [{"datacenter": "us", "age": 0}, {"datacenter": "asia", "age": 4_200}]})
         self.assertEqual(ages(), [0, 0, 4_200])
+
+
+class CallsByName(Base):
+    """The watch has delivered nothing for longer than ``cache_ttl``, and the only instance has moved meanwhile."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        environment = replace(self.time.environment, in_background=Environment().in_background)
+        self.client = ManifestClient(self.registry.url, retries=0, timeout=60, environment=environment)
+        self.addCleanup(self.client.close)
+        self.cache = CachedRegistry(self.client)
+        self.addCleanup(self.cache.close)
+        self.services = called_services.CalledServices(self.cache, "REST", None, None)
+        self.registry.list_instance("s", "s-1", interfaces={"REST": "http://old"})
+        self.watched_ids()
+        self.break_watches()
+        self.registry.list_instance("s", "s-1", interfaces={"REST": "http://new"})
+        self.time.now += 31
+
+    def host(self) -> str:
+        return self.services.begin("http", "s", "/", "", "GET", {}).target.host
+
+    def wait_long(self) -> None:
+        patch = mock.patch.object(called_services, "_REFRESH_SECONDS", 30)
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_a_call_gets_the_current_instances_if_the_registry_responds(self) -> None:
+        self.wait_long()
+        self.assertEqual(self.host(), "new")
+
+    def test_a_call_fails_if_the_registry_refuses_its_token(self) -> None:
+        self.wait_long()
+        self.break_watches(lambda _: refuse(401, "unauthorized"))
+        self.assertRaises(UnauthorizedError, self.host)
+
+    def test_no_call_waits_for_a_registry_that_does_not_respond(self) -> None:
+        released, responded = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+
+        def hang(_: Received) -> Optional[Behaviour]:
+            released.wait(10)
+            responded.set()
+            return None
+
+        self.break_watches(hang)
+        self.assertEqual(self.host(), "old")
+        self.time.now += 60
+        self.assertEqual(asyncio.run(self.services.begin_async("http", "s", "/", "", "GET", {})).target.host, "old")
+        self.assertFalse(responded.is_set())
+        released.set()
+        self.registry.await_that(lambda: self.host() == "new")
 
 
 if __name__ == "__main__":

@@ -39,6 +39,19 @@ export const pythonClientMutations: readonly Mutation[] = [
     ],
   },
   {
+    problem: null,
+    title: 'A call by name waits for a registry that is down, and exceeds the time limit of its own caller',
+    file: `${source}/cached_registry.py`,
+    search: 'if view is None or not view.is_watching or view.is_up_to_date(question.name):',
+    replacement: 'if view is None or not view.is_watching or not view.is_live:',
+    caughtBy: [
+      {
+        test: 'clients/python/tests/test_long_outage.py',
+        named: 'test_no_call_waits_for_a_registry_that_does_not_respond',
+      },
+    ],
+  },
+  {
     problem: 36,
     title: 'An empty response of a registry that lost its data replaces the last known instances of a service',
     file: `${source}/service_view.py`,

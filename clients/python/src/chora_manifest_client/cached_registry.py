@@ -6,6 +6,8 @@ import functools
 import logging
 import sys
 import threading
+from concurrent.futures import Future
+from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Dict, NamedTuple, Optional, Tuple, Type
 
@@ -292,6 +294,38 @@ class CachedRegistry:
         except RuntimeError:  # no thread can start
             return False
         return True
+
+    def _refresh_in_background(self, question: "_Question") -> Optional[Future[None]]:
+        """Begins the request for which the next read would wait, if the cache has instances to return in the meantime.
+
+        Returns:
+            the end of that request, or ``None`` if none has begun.
+        """
+        fork_safety.check()
+        view = self._views.get(question.view)
+        if view is None or not view.is_watching or view.is_up_to_date(question.name):
+            return None
+        if not view.get(question.name or "") or self._known(question) is not None:
+            return None
+        ended: Future[None] = Future()
+        # A task that stops waiting must not cancel it.
+        ended.set_running_or_notify_cancel()
+
+        def refresh() -> None:
+            try:
+                # The cache of calls by name does not keep its client alive.
+                with suppress(ReferenceError):
+                    self._retry(question)
+            finally:
+                ended.set_result(None)
+
+        self._pause_until = self._monotonic() + _PAUSE_SECONDS
+        try:
+            self._client._calls.environment.in_background(refresh)
+        except RuntimeError:  # no thread can start
+            self._pause_until = float("-inf")
+            return None
+        return ended
 
     def _retry(self, question: "_Question") -> None:
         try:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
+import concurrent.futures
 import os
+from contextlib import suppress
 from typing import Any, Iterable, List, Mapping, NoReturn, Optional, Sequence, Type, Union
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
@@ -23,6 +26,10 @@ from .target import Target, normalize_origin
 from .witness import ReportAs, reporter_of
 
 Registry = Union[CachedRegistry, ManifestClient]
+
+#: If the watch is behind, a call waits this long for the registry, and then uses the last known instances. A longer wait
+#: would exceed the time limit of the call's own caller.
+_REFRESH_SECONDS = 0.25
 ServiceFilters = Optional[Mapping[str, InstanceFilters]]
 
 
@@ -140,12 +147,17 @@ class CalledServices:
         """Returns the service with its current instances, or ``None`` if the URL does not begin with a service's name."""
         service = self._service(scheme, authority)
         if service:
+            if refresh := self._cache._refresh_in_background(service.question):
+                concurrent.futures.wait([refresh], _REFRESH_SECONDS)
             service.balancer.update(self._cache._read(service.question))
         return service
 
     async def _current_async(self, scheme: str, authority: str) -> Optional[CalledService]:
         service = self._service(scheme, authority)
         if service:
+            if refresh := self._cache._refresh_in_background(service.question):
+                with suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(asyncio.wrap_future(refresh), _REFRESH_SECONDS)
             service.balancer.update(await self._cache._read_async(service.question))
         return service
 
