@@ -17,6 +17,7 @@ import type {
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
+  HeartbeatTarget,
   InstanceRecord,
   MaintenanceResult,
   RegistrationResult,
@@ -49,6 +50,7 @@ import { gatewaySources } from './gateway-sources.ts';
 import { callingMembers, gatewayTransport } from './gateway-transport.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import { LookupBatches } from './lookup-batches.ts';
+import { PostponedHeartbeats } from './postponed-heartbeats.ts';
 
 /** How often the gateway notes that it runs. */
 const tickMs = 100;
@@ -68,6 +70,7 @@ export class GatewayCalls extends RegistryCalls {
   /** The sources that the gateway serves to its own clients. */
   readonly servedSources = gatewaySources(this.sources, this.#pauses);
   readonly #leases = new LeaseGuard(processScheduler.backlog, systemClock, this.#callMembers);
+  readonly #postponed = new PostponedHeartbeats(processScheduler, systemClock);
   readonly #lookups = new LookupBatches(this.#callMembers);
   readonly #decoded = new DecodedServices(heapLimitBytes / 8);
   /** Equal lookups that shared a call also share the work of decoding its result. */
@@ -133,11 +136,8 @@ export class GatewayCalls extends RegistryCalls {
 
   override async heartbeat(input: unknown, options: ServedOptions = {}): Promise<HeartbeatResult> {
     const target = parseHeartbeatTarget(input);
-    this.#leases.seen(target, options);
-    // Nothing else would limit the memory of the calls to the members. The lease is extended instead.
-    if (options.overLimit) throw options.overLimit;
     try {
-      const result = await this.#leases.forwarding([target], options, super.heartbeat(target, options));
+      const result = await this.#forward(target, options, () => super.heartbeat(target, options));
       this.#leases.renewed(target, options);
       return result;
     } catch (error) {
@@ -148,15 +148,28 @@ export class GatewayCalls extends RegistryCalls {
 
   override async heartbeats(inputs: readonly unknown[], options: ServedOptions = {}): Promise<HeartbeatsResult> {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
-    for (const target of targets) this.#leases.seen(target, options);
-    if (options.overLimit) throw options.overLimit;
-    const { renewed, failed } = await this.#leases.forwarding(targets, options, super.heartbeats(targets, options));
+    const { renewed, failed } = await this.#forward(targets, options, () => super.heartbeats(targets, options));
     for (const failure of failed) if (failure.error !== 'lease_mismatch') this.#leases.ended(failure, options);
     const failedKeys = new Set(failed.map(({ name, id }) => `${name}/${id}`));
     for (const target of targets) {
       if (failed.length === 0 || !failedKeys.has(`${target.name}/${target.id}`)) this.#leases.renewed(target, options);
     }
     return { renewed, failed: [...malformed, ...failed] };
+  }
+
+  /** Protects the leases of a single heartbeat or a batch, and calls `send` now or when the gateway has time. */
+  #forward<Result>(
+    request: HeartbeatTarget | readonly HeartbeatTarget[],
+    options: ServedOptions,
+    send: () => Promise<Result>,
+  ): Promise<Result> {
+    const targets = 'id' in request ? [request] : request;
+    const { behindSinceMs } = this.#postponed;
+    for (const target of targets) this.#leases.seen(target, options, behindSinceMs);
+    // Nothing else would limit the memory of the calls to the members. The leases are extended instead.
+    if (options.overLimit) throw options.overLimit;
+    const waits = behindSinceMs !== undefined && this.#leases.mayPostpone(targets, options);
+    return this.#leases.forwarding(targets, options, waits ? this.#postponed.forward(request, options, send) : send());
   }
 
   override async getInstances(

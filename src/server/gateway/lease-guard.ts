@@ -38,14 +38,26 @@ const maxLeases = 200_000;
 /** Heartbeats that no member has confirmed may name instances that do not exist, so they must leave room for the others. */
 const maxLeasesForUnconfirmed = maxLeases / 2;
 
+/** A gateway that is behind cannot wait until a member has accepted a token. Tokens can be long, so it presumes only a few. */
+const maxTokensForUnconfirmed = 64;
+
+/** A request with more heartbeats is never postponed, because its call costs little for each of them. */
+const maxPostponedOfRequest = 50;
+
+/** A lease counts as new for this long after its first confirmation, because its heartbeats may be ahead of unknown leases. */
+const newForMs = 10_000;
+
 const maxMs = 2 ** 31 - 1;
 
 interface Lease {
   /** Stands for the lease in the `Backlog`. It is negative, so that it differs from the lease ids of a member in this process. */
   readonly number: number;
   target: HeartbeatTarget;
+  /** The address from which the gateway learned of the lease. */
+  readonly client: string;
   /** Whether a member has ever confirmed a heartbeat or a registration of this lease to this gateway. */
   isConfirmed: boolean;
+  newUntilMs: number;
   /** When its last heartbeat arrived, in the time that the backlog has earned. */
   seenAtServedMs: number;
   /** The time since this moment on the monotonic clock is either silence of the instance, or delay in the gateway. */
@@ -82,11 +94,18 @@ export class LeaseGuard {
     this.#call = call;
   }
 
-  /** Notes that a heartbeat has arrived, even if the gateway cannot forward it. */
-  seen(target: HeartbeatTarget, options: ServedOptions): void {
+  /**
+   * Notes that a heartbeat has arrived, even if the gateway cannot forward it.
+   * @param behindSinceMs if the gateway is behind, the time since which the heartbeat may have waited unread
+   */
+  seen(target: HeartbeatTarget, options: ServedOptions, behindSinceMs?: number): void {
+    const { authToken, client = '' } = options;
+    if (behindSinceMs !== undefined && this.#byToken.size < maxTokensForUnconfirmed && !this.#byToken.has(authToken))
+      this.#byToken.set(authToken, new Map());
     // A gateway that is starved from its start may never see a response, because its clients give up first.
-    const leases = this.#byToken.get(options.authToken);
-    if (leases && !leases.has(keyOf(target)) && this.#size < maxLeasesForUnconfirmed) this.#add(leases, target);
+    const leases = this.#byToken.get(authToken);
+    if (leases && !leases.has(keyOf(target)) && this.#size < maxLeasesForUnconfirmed)
+      this.#add(leases, target, client, behindSinceMs);
     const lease = this.#leaseOf(target, options);
     if (!lease) return;
     const { servedMs } = this.#backlog;
@@ -94,6 +113,17 @@ export class LeaseGuard {
     if (!lease.isWaiting) lease.sinceMs += servedMs - lease.seenAtServedMs;
     lease.isWaiting = true;
     lease.seenAtServedMs = servedMs;
+  }
+
+  /**
+   * Returns whether these heartbeats, which `seen` has noted, may wait while the gateway reads others. Only the heartbeats
+   * of new, protected leases may. The only request with a token gains nothing by waiting, because its extension needs a call too.
+   */
+  mayPostpone(targets: readonly HeartbeatTarget[], options: ServedOptions): boolean {
+    const leasesOfToken = this.#byToken.get(options.authToken)?.size ?? 0;
+    if (targets.length > maxPostponedOfRequest || leasesOfToken <= targets.length) return false;
+    const nowMs = this.#clock.monotonicMs();
+    return targets.every((target) => nowMs < (this.#leaseOf(target, options)?.newUntilMs ?? 0));
   }
 
   /** Waits for the members' response to these heartbeats. A member that hangs delays them as a busy gateway does. */
@@ -130,10 +160,11 @@ export class LeaseGuard {
     let lease = leases.get(keyOf(target));
     if (!lease) {
       if (this.#size >= maxLeases) return;
-      lease = this.#add(leases, target);
+      lease = this.#add(leases, target, client);
       this.#byToken.set(authToken, leases);
     }
     lease.target = target;
+    if (!lease.isConfirmed) lease.newUntilMs = this.#clock.monotonicMs() + newForMs;
     lease.isConfirmed = true;
     lease.seenAtServedMs = this.#backlog.servedMs;
     lease.sinceMs = this.#clock.monotonicMs();
@@ -142,13 +173,20 @@ export class LeaseGuard {
     this.#backlog.renewed(lease.number, client);
   }
 
-  #add(leases: Map<string, Lease>, target: HeartbeatTarget): Lease {
+  #add(
+    leases: Map<string, Lease>,
+    target: HeartbeatTarget,
+    client: string,
+    sinceMs = this.#clock.monotonicMs(),
+  ): Lease {
     const lease = {
       number: --this.#lastNumber,
       target,
+      client,
       isConfirmed: false,
+      newUntilMs: Number.POSITIVE_INFINITY,
       seenAtServedMs: this.#backlog.servedMs,
-      sinceMs: this.#clock.monotonicMs(),
+      sinceMs,
       isWaiting: false,
       inFlight: 0,
       askAtMs: 0,
@@ -230,6 +268,9 @@ export class LeaseGuard {
       if (lease.sinceMs > nowMs) continue;
       if (waitMs > 0) lease.askAtMs = nowMs + waitMs;
       else this.#forget(leases, keyOf(lease.target));
+      // The member knows the lease and accepts the token, so the backlog may wait for the heartbeats of this lease.
+      if (!lease.isConfirmed && leases.get(keyOf(lease.target)) === lease)
+        this.#backlog.renewed(lease.number, lease.client);
     }
   }
 }

@@ -4,6 +4,7 @@ const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
 const slowDisks = { simulatorSeeds: 20, world: 'slow-disk' } as const;
 const slowFollower = { test: 'test/member/leases/slow-follower.test.ts' };
 const backlog = { test: 'test/shared/base/runtime/backlog.gate.test.ts' };
+const postponed = { test: 'test/server/gateway/postponed-heartbeats.gate.test.ts' };
 
 /** Heartbeats that wait before the log. */
 export const overloadMutations: readonly Mutation[] = [
@@ -102,5 +103,37 @@ export const overloadMutations: readonly Mutation[] = [
     search: 'raft.status().stableIndex < index',
     replacement: 'false',
     caughtBy: [slowFollower],
+  },
+  {
+    problem: null,
+    title: 'A starved gateway forwards each first heartbeat before it reads the next',
+    file: 'src/server/gateway/gateway-calls.ts',
+    search: 'const waits = behindSinceMs !== undefined &&',
+    replacement: 'const waits = behindSinceMs === -1 &&',
+    caughtBy: [postponed],
+  },
+  {
+    problem: null,
+    title: 'A starved gateway protects no lease before a member has accepted its token',
+    file: 'src/server/gateway/lease-guard.ts',
+    search: 'const maxTokensForUnconfirmed = 64;',
+    replacement: 'const maxTokensForUnconfirmed = 0;',
+    caughtBy: [postponed],
+  },
+  {
+    problem: null,
+    title: 'A starved gateway accepts all connections before it reads their heartbeats',
+    file: 'src/server/api/http/fast-path/connection.ts',
+    search: ' || this.#skipsQueue(packet)',
+    replacement: '',
+    caughtBy: [postponed],
+  },
+  {
+    problem: null,
+    title: 'Any request on a new connection overtakes the input that waits in a gateway',
+    file: 'src/server/api/http/fast-path/connection.ts',
+    search: "?.lane === 'heartbeat';",
+    replacement: '?.lane !== undefined;',
+    caughtBy: [postponed],
   },
 ];

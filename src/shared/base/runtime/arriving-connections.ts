@@ -5,14 +5,21 @@ import { setImmediate } from 'node:timers';
 const acceptingMs = 20;
 
 let isConnectionArriving = false;
+let accepted = 0;
 
 subscribe('net.server.socket', () => {
+  accepted++;
   if (isConnectionArriving) return;
   isConnectionArriving = true;
   setImmediate(() => {
     isConnectionArriving = false;
   });
 });
+
+/** Returns how many connections this process has accepted. While the number grows in each turn, further connections may wait. */
+export function acceptedConnections(): number {
+  return accepted;
+}
 
 /**
  * Runs `work` after the waiting connections have been accepted. Node accepts only one connection in each turn of the

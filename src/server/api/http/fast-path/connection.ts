@@ -43,6 +43,8 @@ export interface FastPathOptions {
 interface FastPath extends FastPathOptions {
   readonly server: Server;
   readonly connections: Set<FastConnection>;
+  /** The number of connections that the port has accepted. */
+  accepted: number;
   /** Passes a connection to the server's original `connection` listeners, so that Node's HTTP parser serves it. */
   readonly attach: (socket: Socket) => void;
 }
@@ -60,7 +62,7 @@ export function addFastPath(server: Server, options: FastPathOptions): void {
   const attach = (socket: Socket) => {
     for (const listener of listeners) listener.call(server, socket);
   };
-  const path: FastPath = { ...options, server, connections: new Set(), attach };
+  const path: FastPath = { ...options, server, connections: new Set(), accepted: 0, attach };
   server.removeAllListeners('connection').on('connection', (socket) => new FastConnection(socket, path));
   for (const method of ['closeIdleConnections', 'closeAllConnections'] as const) {
     const closeOthers = server[method].bind(server);
@@ -95,6 +97,8 @@ class FastConnection {
    * Counts received bytes that wait for their turn, for the request's body, or for the response to an earlier request.
    */
   readonly #waiting: Held;
+  /** The position of this connection among those that the port has accepted. */
+  readonly #number: number;
   #isUsed = false;
   /** Whether a packet waits in the scheduler's queue. */
   #isQueued = false;
@@ -114,6 +118,7 @@ class FastConnection {
   constructor(socket: Socket, path: FastPath) {
     this.socket = socket;
     this.#path = path;
+    this.#number = ++path.accepted;
     this.#waiting = path.pipeline.budget.held.of(socket);
     this.client = clientOf(socket.remoteAddress);
     path.connections.add(this);
@@ -123,6 +128,17 @@ class FastConnection {
 
   get isIdle(): boolean {
     return !this.#current && !this.#isQueued && !this.#incomplete;
+  }
+
+  /**
+   * A gateway reads the first heartbeat of its two newest connections at once, because it can protect only leases that it knows.
+   * Node accepts one connection in each turn of the event loop, so this hardly makes a turn longer. Other requests keep their order.
+   */
+  #skipsQueue(packet: Buffer): boolean {
+    const { pipeline, accepted, table } = this.#path;
+    if (!pipeline.services.passTokenOn || this.#isUsed || accepted - this.#number >= 2) return false;
+    this.#last = recognize(packet, table, this.#last);
+    return this.#last?.target.route.endpoint.operation?.lane === 'heartbeat';
   }
 
   #receive(bytes: Buffer): void {
@@ -135,7 +151,7 @@ class FastConnection {
     const earlier = this.#takeIncomplete();
     const packet = earlier ? Buffer.concat([earlier.packet, bytes]) : bytes;
     const arrivedMs = earlier?.arrivedMs ?? performance.now();
-    if (processScheduler.isFree('receive')) {
+    if (processScheduler.isFree('receive') || this.#skipsQueue(packet)) {
       this.#read(packet, arrivedMs);
       return;
     }
