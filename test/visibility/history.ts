@@ -139,13 +139,19 @@ export class History {
     return this.#register({ kind: 'permanent', name: 'web', colour: 'blue', version: '1.0.0' });
   }
 
-  /** Returns an instance for a real host agent. The later changes of the history leave it alone. */
-  addOwn(): Life {
-    const random = this.#random;
-    const environment = random.pick([...releasedEnvironments, ...furtherEnvironments, '']) || undefined;
-    const life = this.#newLife({ kind: 'hosted', name: random.pick(services), environment });
-    this.#listed.delete(life);
-    return life;
+  /**
+   * Returns the instances of a real host agent, which the later changes leave alone. Each service runs in staging and in
+   * production, because the rules of a JWT differ between these two.
+   */
+  addOwn(): Life[] {
+    const others = ['development', ...furtherEnvironments, ''];
+    const lives = services.flatMap((name) =>
+      ['staging', 'production', this.#random.pick(others) || undefined].map((environment) =>
+        this.#newLife({ kind: 'hosted', name, environment }),
+      ),
+    );
+    for (const life of lives) this.#listed.delete(life);
+    return lives;
   }
 
   /** Returns the names and addresses that occur only in instances which the viewer does not see. */

@@ -10,15 +10,13 @@ import { type History, type Life, type Step, serviceOf } from './history.ts';
 /** No viewer has the token of this node, which would read all of its services. */
 export const ownNode = 'host-own';
 
-const serviceCount = 12;
-
 const put = (path: string, body?: object): HttpRequest => ({ method: 'PUT', path: `/v1/agent/${path}`, body });
 
 const checkOf = ({ id }: Life) => ({ CheckID: `alive-${id}`, Name: 'alive', TTL: '1h' });
 
 /** Registers some services, and changes the state of each. */
 export function hostSteps(history: History, random: SimulatedRandom): Step[] {
-  return Array.from({ length: serviceCount }, () => history.addOwn()).flatMap((life) => {
+  return history.addOwn().flatMap((life) => {
     const change = random.pick([
       put(`check/${random.pick(['pass', 'warn', 'fail'])}/alive-${life.id}?note=${life.tag}`),
       put(`service/maintenance/${life.id}?enable=true&reason=${life.tag}`),
