@@ -7,7 +7,7 @@ import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import type { Cause, Explanation } from '../../src/shared/model/causes/explanation.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
-import { waitFor } from '../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../harness/wait-for.ts';
 
 const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
 
@@ -55,10 +55,14 @@ test('names the cause of six incidents, even after a later restart of all member
     flags.push('--environment', environmentOf(name));
     const env = { PATH: process.env.PATH ?? '', MANIFEST_URL: cluster.urls.join(',') };
     const command = [fastProgram(), 'register', name, ...flags, '--', 'sh', '-c', `read line; ${script}`];
-    const wrapper = spawn(process.execPath, command, { stdio: ['pipe', 'ignore', 'ignore'], env });
+    const wrapper = spawn(process.execPath, command, { stdio: ['pipe', 'ignore', 'pipe'], env });
     onTestFinished(() => void wrapper.stdin.destroy());
-    const listedVersion = async () => (await call(cluster.url(0), 'GET', `/v1/services/${name}/a`)).body.version;
-    await waitFor(async () => (await listedVersion()) === version || undefined, { timeoutMs: 30_000, what: name });
+    let reports = '';
+    wrapper.stderr.on('data', (text) => {
+      reports += text;
+    });
+    // A member can list the instance before the wrapper has the response. A crash in that time counts as an early one.
+    await waitFor(() => reports.includes(`registered ${name}/a`) || undefined, { timeoutMs: patienceMs, what: name });
     wrapper.stdin.end();
     await once(wrapper, 'exit');
   };
