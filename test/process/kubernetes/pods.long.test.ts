@@ -10,7 +10,8 @@ import { parse } from 'yaml';
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import { commandsUnder, yamlUnder } from '../../docs/chart-examples.ts';
 import { projectDirectory } from '../../harness/docker-commands.ts';
-import { commitOfLevelTwelve } from '../released-programs.ts';
+import { latestRelease } from '../released-packages/packages.ts';
+import { latestReleasedVersion } from '../released-programs.ts';
 import { arePodsWanted, guideValues, Operator, repository, stepTimeoutMs } from './pod-operator.ts';
 import { ServicePod } from './service-pod.ts';
 
@@ -36,22 +37,20 @@ function useNamespace() {
 /** Runs the guide's `helm upgrade` with further arguments. */
 const upgradeWith = (operator: Operator, more: string) => operator.run(`${commandsUnder(upgrade)[0]} ${more}`);
 
-describe('an installation of 0.5.0', inPods, () => {
+describe(`an installation of ${latestReleasedVersion}`, inPods, () => {
   const { operator, billing } = useNamespace();
-  const oldImage = `${repository}:${commitOfLevelTwelve}`;
+  const oldImage = `${repository}:${latestRelease}`;
 
   beforeAll(async () => {
     const sources = join(operator.directory, 'released');
     mkdirSync(sources);
-    await operator.run(`git archive ${commitOfLevelTwelve} | tar -x -C '${sources}'`, projectDirectory);
+    await operator.run(`git archive ${latestRelease} | tar -x -C '${sources}'`, projectDirectory);
     await operator.run(`docker build -t ${oldImage} . && docker push ${oldImage}`, sources);
-    const { members } = guideValues();
-    const image = { repository, tag: commitOfLevelTwelve };
-    operator.save('values.yaml', { image, members: { ...members, managedRollout: undefined } });
+    operator.save('values.yaml', { ...guideValues(), image: { repository, tag: latestRelease } });
     await operator.run(`
       chora-manifest secret --file cluster-secret
       kubectl create secret generic manifest --from-file=cluster-secret
-      helm install manifest released/deploy/chora-manifest --values values.yaml`);
+      helm install manifest released/deploy/chora-manifest --values values.yaml --timeout 15m`);
     await operator.untilHealthy();
     await billing.start(oldImage);
   }, stepTimeoutMs);
