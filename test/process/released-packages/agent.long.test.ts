@@ -12,6 +12,7 @@ import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
+import { latestReleasedLevel } from '../released-programs.ts';
 import { type Build, buildPackage, builds, commandOf, programOf, recentBuilds } from './packages.ts';
 
 const address = '127.0.0.7';
@@ -114,6 +115,20 @@ test.each(recentBuilds)(
     await expect.poll(inDns).toEqual(['pg', 'mail']);
   },
 );
+
+// The Debian package restarts an agent on a member's machine before the other members are upgraded.
+test("today's agent works at a member of the latest release", async () => {
+  const { cluster, runAgent, put, inDns } = await startHost(`level ${latestReleasedLevel}`, 'old');
+  const passing = (name: string) => callAsAdmin(cluster.url(0), 'GET', `health/service/${name}?passing`);
+  const { lease_id } = await callAsAdmin(cluster.url(0), 'GET', 'services/web');
+  await runAgent(fastProgram());
+  await put('agent/service/register', { Name: 'later' });
+  await expect.poll(() => passing('later')).toHaveLength(1);
+  expect(await callAsAdmin(cluster.url(0), 'GET', 'services/web')).toMatchObject({ lease_id, status: 'up' });
+  await put('agent/service/maintenance/mail?enable=false');
+  await put('agent/check/fail/service:web');
+  await expect.poll(inDns).toEqual(['pg', 'mail']);
+});
 
 test.each(recentBuilds)(
   '%s: without a member, the new agent has the services and the remembered answers of the old one',

@@ -1,15 +1,21 @@
 import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { buildRelease } from '../released-programs.ts';
-import { builds } from './packages.ts';
+import { builds, latestRelease } from './packages.ts';
 
-const buildsWithRuns = ['level 11', 'level 12'] as const;
+const buildsWithRuns = ['level 11', 'level 12', 'level 13'] as const;
 
-test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) => {
-  const program = await buildRelease(builds[build]);
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) =>
+  expectStopAndRepair(await buildRelease(builds[build]), fastProgram()),
+);
+
+test("today's drain does the same at the members of the latest release", async () =>
+  expectStopAndRepair(fastProgram(), await buildRelease(latestRelease)));
+
+async function expectStopAndRepair(program: string, member: string): Promise<void> {
+  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program: member });
   onTestFinished(() => cluster.stop());
   const url = cluster.url(0);
   const fields = { interfaces: { CLI: 'web' }, metadata: { min_up: 1 }, permanent: true };
@@ -27,4 +33,4 @@ test.each(buildsWithRuns)("the drain of %s stops a bad release at today's member
   expect(await restart('b', 'true')).toEqual([9, ['a']]);
   expect(await restart('a', 'true')).toEqual([0, []]);
   expect(await restart('b', 'true')).toEqual([0, []]);
-});
+}

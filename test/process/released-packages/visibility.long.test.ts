@@ -139,6 +139,27 @@ test('the released clients, command line, gateway and host agent find only what 
   await expect.poll(found).toEqual(['none staging']);
 });
 
+test('the released gateway refuses a limit on reading and a further environment, instead of dropping them', async () => {
+  const cluster = await startMember();
+  await createToken(cluster, { read_services: ['web'] });
+  const gateway = await startGateway(await buildPackage(release), cluster.grpcAddresses);
+  const statusOf = async (method: string, path: string, body?: object) =>
+    (await call(gateway, method, `/v1/${path}`, body, { headers: bearer(adminTokenOf(clusterSecret)) })).status;
+  expect(await statusOf('POST', 'tokens', { name: 'plain' })).toBe(201);
+  expect(await statusOf('POST', 'tokens', { name: 'limited', read_services: ['web'] })).toBe(400);
+  expect(await statusOf('PATCH', 'tokens/plain', { write: ['web'], read_services: ['web'] })).toBe(400);
+  const metadata = { environment: 'staging-qa' };
+  expect(await statusOf('POST', 'services', registration('web', 'a', { metadata }))).toBe(400);
+  expect(await statusOf('GET', 'services?environment=staging-qa')).toBe(400);
+  expect(await statusOf('GET', 'services?include_environment=staging-qa')).toBe(400);
+
+  // The gateway does not know this limit, and must not lift it when it changes another right.
+  expect(await statusOf('PATCH', 'tokens/viewer', { write: ['web'] })).toBe(200);
+  expect(await callAsAdmin(cluster.url(0), 'GET', 'tokens')).toContainEqual(
+    expect.objectContaining({ name: 'viewer', write: ['web'], read_services: ['web'] }),
+  );
+});
+
 async function startSite(program?: string) {
   const cluster = await startMember(program);
   const token = await createToken(cluster, {});
