@@ -7,35 +7,38 @@ import { Cluster, clusterSecret, program } from '../../test/harness/cluster.ts';
 import { contentOf, currentArchive, releasedData } from '../../test/harness/released-data.ts';
 import { asAdmin, callAsAdmin, levelNineContentOf } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
-import { waitFor } from '../../test/harness/wait-for.ts';
+import { writeFullMember } from './full-member.ts';
 import { writeKeysAndLocks, writeSources } from './level-9.ts';
 import { writeDrains } from './level-10.ts';
 import { writeAsNode, writeExternalNode, writeInvitations, writeRuns } from './level-11.ts';
 import { writeDepartures, writeManyRows, writeRosters } from './level-12.ts';
-import { dropRoster, untilAligned, writeRemovals, writeSpellings } from './level-13.ts';
+import { untilAligned, withMovedRoster, writeRemovals, writeSpellings } from './level-13.ts';
+import { writeDeadIds, writeMinimums, writeNamedWorkers, writeNames, writeWorkers } from './level-14-drains.ts';
+import { writeEnvironments, writeReaders } from './level-14-environments.ts';
+import { editSnapshot } from './snapshot-edits.ts';
+import { longTtl, until } from './steps.ts';
+import { writeUpgradedMember } from './upgraded-member.ts';
 
 // One round of writes has fewer entries, so the snapshot has the whole first round and nothing of the second.
-const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '600', MANIFEST_KEEP_ENTRIES: '5' };
+const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '900', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
 const cluster = await Cluster.start({ env, nodes: 4, basePort: 19_400, manual: true });
 const founders = cluster.members.slice(0, 3);
 const ofFounder = { MANIFEST_PEERS: founders.map(({ id, peer }) => `${id}=127.0.0.1:${peer}`).join(',') };
 const client = new ManifestClient(cluster.urls);
-const until = (what: string, look: () => Promise<boolean>) =>
-  waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, what });
 
 const tokens: Record<string, string> = {};
 const invitations: Record<string, object> = {};
 const departures: Record<string, object> = {};
+const readers: Record<string, object> = {};
 
 /** Every command that a client can cause. */
 async function write(name: string): Promise<void> {
   const metadata = { description: 'Größe ✓', tags: ['a', 'b'], dependencies: ['db'], custom: { list: [1, null] } };
-  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
   const leases: Record<string, number> = {};
   for (const id of ['plain', 'updated', 'drained', 'deregistered']) {
     const election = id === 'deregistered' ? {} : { candidate: true, confirms_handover: id !== 'drained' };
-    leases[id] = (await client.register(registration(name, id, { metadata, ttl, ...election }))).lease_id;
+    leases[id] = (await client.register(registration(name, id, { metadata, ttl: longTtl, ...election }))).lease_id;
   }
   const plain = { name, id: 'plain', lease_id: leases.plain };
   await client.heartbeat(plain);
@@ -53,6 +56,13 @@ async function write(name: string): Promise<void> {
   departures[name] = await writeDepartures(cluster.url(0), name);
   await writeSpellings(cluster.url(0), client, name);
   await writeRemovals(client, name);
+  await writeWorkers(client, name);
+  await writeNamedWorkers(client, name);
+  await writeMinimums(cluster.url(0), client, name);
+  await writeDeadIds(client, name);
+  await writeNames(cluster.url(0), name);
+  await writeEnvironments(cluster.url(0), client, name);
+  readers[name] = await writeReaders(cluster.url(0), client, name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
   tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
@@ -88,6 +98,9 @@ async function startMembers(): Promise<void> {
 }
 
 try {
+  const { directory } = cluster;
+  await writeFullMember(join(directory, 'full'));
+  await writeUpgradedMember(join(directory, 'upgraded'));
   await startMembers();
   await writeManyRows(client);
   // After a cold start, these instances are presumed to be up.
@@ -103,18 +116,20 @@ try {
   cluster.startMember(2, { ...ofFounder, MANIFEST_REJOIN: 'true' });
   await until('node-3 to rejoin', async () => (await call(cluster.url(2), 'GET', '/readyz')).status === 200);
   await cluster.kill(1, 'SIGTERM');
-  await dropRoster(join(cluster.directory, 'node-2'), 'looping-in-snapshot');
+  await editSnapshot(join(cluster.directory, 'node-2'), (capture) =>
+    withMovedRoster(capture, 'looping-in-snapshot', 'emptied-in-snapshot'),
+  );
   cluster.startMember(1, ofFounder);
   await cluster.ready();
   await untilAligned(cluster.url(1), 'looping-in-snapshot');
   await write('in-log');
   await cluster.sameState();
-  const { directory } = cluster;
   writeFileSync(join(directory, 'expected.json'), JSON.stringify(await contentOf(cluster.url(0))));
   writeFileSync(join(directory, 'level-9.json'), JSON.stringify(await levelNineContentOf(cluster.url(0))));
   writeFileSync(join(directory, 'tokens.json'), JSON.stringify(tokens));
   writeFileSync(join(directory, 'invitations.json'), JSON.stringify(invitations));
   writeFileSync(join(directory, 'departures.json'), JSON.stringify(departures));
+  writeFileSync(join(directory, 'readers.json'), JSON.stringify(readers));
   execFileSync(process.execPath, [program, 'snapshot', 'save', join(directory, 'backup.snapshot')], {
     env: { MANIFEST_URL: cluster.url(0), MANIFEST_CLUSTER_SECRET: clusterSecret },
   });
@@ -128,10 +143,13 @@ try {
     'tokens.json',
     'invitations.json',
     'departures.json',
+    'readers.json',
     'backup.snapshot',
+    'upgraded',
+    'full',
     ...cluster.members.map(({ id }) => id),
   ];
-  execFileSync('tar', ['-czf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);
+  execFileSync('tar', ['-I', 'gzip -9', '-cf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);
   console.log(`Wrote ${currentArchive}. Add the commit of the release to test/process/released-programs.ts.`);
 } finally {
   client.close();

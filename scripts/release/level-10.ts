@@ -1,6 +1,7 @@
 import type { ManifestClient } from '../../src/client/index.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { registration } from '../../test/harness/rest.ts';
+import { longTtl } from './steps.ts';
 
 /**
  * Causes a guarded drain, a refused drain and a forced drain. Leaves behind the drain of a restart whose instance has
@@ -8,9 +9,8 @@ import { registration } from '../../test/harness/rest.ts';
  */
 export async function writeDrains(url: string, client: ManifestClient, prefix: string): Promise<void> {
   const name = `guarded-${prefix}`;
-  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
   for (const id of ['spare', 'forced', 'serving'])
-    await client.register(registration(name, id, { metadata: { min_up: 2 }, ttl }));
+    await client.register(registration(name, id, { metadata: { min_up: 2 }, ttl: longTtl }));
   await client.setMaintenance({ name, id: 'spare', draining: true, min_up: 1 });
   const refusal = await client.setMaintenance({ name, id: 'forced', draining: true }).catch((error) => error);
   if (refusal.code !== 'too_few_instances') throw new Error('The guard has not refused a drain.', { cause: refusal });

@@ -4,6 +4,7 @@ import { hashOf } from '../../src/server/api/access/secrets.ts';
 import { maxInvitationSeconds } from '../../src/shared/model/validation/node-invitation-request.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
+import { longTtl } from './steps.ts';
 
 /**
  * Leaves behind a run whose drain has moved to a successor that has deregistered, a rebooted node that waits for its proof,
@@ -11,8 +12,7 @@ import { call, registration } from '../../test/harness/rest.ts';
  */
 export async function writeRuns(url: string, client: ManifestClient, prefix: string): Promise<void> {
   const name = `succeeded-${prefix}`;
-  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
-  const fields = { interfaces: { REST: 'http://192.0.2.8:80' }, ttl };
+  const fields = { interfaces: { REST: 'http://192.0.2.8:80' }, ttl: longTtl };
   const restart = { draining: true, restart: true };
   await client.register(registration(name, 'old', fields));
   await client.setMaintenance({ name, id: 'old', ...restart, run: { id: 'first', due_in: 900 } });
@@ -58,10 +58,13 @@ export async function writeAsNode(url: string, prefix: string): Promise<void> {
     if (response.status >= 300)
       throw new Error(`${method} ${path} got ${response.status}: ${JSON.stringify(response.body)}`);
   };
-  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
   await write('PUT', `locks/${name}/claims/the-claim-of-${name}`, { ttl: 3_600 });
   await write('PUT', 'session/create', { TTL: '1h' });
-  await write('POST', 'services', registration(name, 'one', { ttl, candidate: true, confirms_handover: true }));
+  await write(
+    'POST',
+    'services',
+    registration(name, 'one', { ttl: longTtl, candidate: true, confirms_handover: true }),
+  );
   await write('PATCH', `services/${name}/one/maintenance`, { draining: true, restart: true });
   await write('DELETE', `services/${name}/one`);
 }

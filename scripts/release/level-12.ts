@@ -4,20 +4,19 @@ import { hashOf } from '../../src/server/api/access/secrets.ts';
 import { leftOnPurpose } from '../../src/shared/model/nodes/departure.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
-
-const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+import { longTtl } from './steps.ts';
 
 /** Registers more instances than fit into one block of columns, so that a block refers to the texts of another. */
 export async function writeManyRows(client: ManifestClient): Promise<void> {
   for (let n = 0; n < 130; n++)
-    await client.register(registration('rows', `row-${n}`, { ttl, metadata: { description: '✓' } }));
+    await client.register(registration('rows', `row-${n}`, { ttl: longTtl, metadata: { description: '✓' } }));
 }
 
 /** Leaves behind rosters with each of the stored lists, a roster of two lines, and a retired service. */
 export async function writeRosters(client: ManifestClient, prefix: string): Promise<void> {
   const nameOf = (kind: string) => `${kind}-${prefix}`;
   const start = (kind: string, id: string, more = {}) =>
-    client.register(registration(nameOf(kind), id, { ttl, ...more }));
+    client.register(registration(nameOf(kind), id, { ttl: longTtl, ...more }));
   const crash = (kind: string, id: string) => client.deregister({ name: nameOf(kind), id, reason: 'exit code 7' });
 
   await start('expected', 'one', { metadata: { environment: 'staging' } });

@@ -1,17 +1,9 @@
 import { ManifestClient } from '../../src/client/index.ts';
-import { DiskFiles } from '../../src/consensus/storage/files.ts';
-import {
-  listSnapshots,
-  readSnapshotFile,
-  StagedSnapshot,
-  snapshotPath,
-} from '../../src/consensus/storage/snapshot-file.ts';
-import { CaptureDecoder, encodeCapture } from '../../src/state/registry/snapshot.ts';
+import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { registration } from '../../test/harness/rest.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';
-
-const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+import { longTtl } from './steps.ts';
 
 /** Leaves behind two services with one native name, a departure with its spelling, and a drain that level 12 would allow. */
 export async function writeSpellings(url: string, client: ManifestClient, prefix: string): Promise<void> {
@@ -21,7 +13,7 @@ export async function writeSpellings(url: string, client: ManifestClient, prefix
   await host({ Name: `pay_${prefix}`, ID: 'staying', Port: 19_499 });
   const { name, id } = await host({ Name: `pay_${prefix}`, ID: 'leaving', Port: 19_498 });
   await callAsAdmin(url, 'DELETE', `services/${name}/${id}`);
-  await client.register(registration(name, 'native', { ttl, metadata: { min_up: 1 } }));
+  await client.register(registration(name, 'native', { ttl: longTtl, metadata: { min_up: 1 } }));
   const refusal = await client.setMaintenance({ name, id: 'native', draining: true }).catch((error) => error);
   if (refusal.code !== 'too_few_instances') throw new Error('The guard has not refused a drain.', { cause: refusal });
 }
@@ -35,29 +27,19 @@ export async function writeRemovals(client: ManifestClient, prefix: string): Pro
 
   const name = `twins-${prefix}`;
   const start = (id: string) =>
-    client.register(registration(name, id, { ttl, interfaces: { REST: 'http://192.0.2.12:80' } }));
+    client.register(registration(name, id, { ttl: longTtl, interfaces: { REST: 'http://192.0.2.12:80' } }));
   await start('crashed');
   await client.deregister({ name, id: 'crashed', reason: 'exit code 7' });
   for (const id of ['first', 'second']) await start(id);
 }
 
 /**
- * Removes a roster from the snapshot of a stopped member. No request can make the rosters of one release differ, and only
- * such a difference makes a member write an alignment into the log.
+ * Gives the roster of one service to another. No request can make the rosters of one release differ, and only such a
+ * difference makes a member write an alignment into the log.
  */
-export async function dropRoster(directory: string, name: string): Promise<void> {
-  const files = new DiskFiles(directory);
-  const [position] = await listSnapshots(files);
-  if (!position) throw new Error(`${directory} has no snapshot.`);
-  const [path, decoder] = [snapshotPath(position), new CaptureDecoder()];
-  const file = await files.open(path);
-  const { meta, logStartIndex } = await readSnapshotFile(file, path, (chunk) => decoder.push(chunk));
-  await file.close();
-  const capture = decoder.finish();
-  const rosters = capture.rosters.filter(({ service }) => service !== name);
-  const staged = await StagedSnapshot.create(files, (work) => work(), meta, 1);
-  for (const chunk of encodeCapture({ ...capture, rosters })) await staged.append(chunk);
-  (await staged.finish(logStartIndex)).release();
+export function withMovedRoster(capture: RegistryCapture, from: string, to: string): RegistryCapture {
+  const rosters = capture.rosters.map((line) => (line.service === from ? { ...line, service: to } : line));
+  return { ...capture, rosters };
 }
 
 /** Waits until a member has got back the roster of a service that needs attention. */

@@ -8,7 +8,9 @@ import { call } from './rest.ts';
  * One archive for each release, made by `npm run tool -- fixtures`. It has the data directories of the voters `node-1` to `node-3`,
  * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
  * From level 7 on, `tokens.json` has the secrets of tokens by their names. From level 9 on, `level-9.json` has what
- * `levelNineContentOf` returned. From level 12 on, `departures.json` has the tokens of departed hosts.
+ * `levelNineContentOf` returned. From level 12 on, `departures.json` has the tokens of departed hosts. From level 14 on,
+ * `readers.json` has the tokens of limited readers, and the folders `upgraded` and `full` each have the data directory and the
+ * backups of a cluster of one member.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 

@@ -15,6 +15,7 @@ import { waitFor } from '../harness/wait-for.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
 import { expectAlignmentAndRemovals } from './released-level-13.ts';
+import { expectEnvironmentsAndNames, expectReaders } from './released-level-14.ts';
 import { buildRelease, commitOfLevelTwelve, firstCommitWithChecks, newestArchive } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
@@ -42,9 +43,9 @@ test.each(archives)('members continue with the data directories and the backup i
   // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
   // rebooted nodes, two instances whose successors have left, and two external nodes with a service each.
   // Level 12 adds 130 equal instances, and eight instances for rosters. Level 13 adds two nodes, four instances
-  // with clashing names, and four that share an address.
+  // with clashing names, and four that share an address. Level 14 adds 86, apart from those in further environments.
   const level = levelOf(archive);
-  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174 }[level] ?? 6);
+  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174, 14: 260 }[level] ?? 6);
   if (level >= 12) await expectRowsAndRosters(cluster.directory);
   if (level >= 13) await expectAlignmentAndRemovals(cluster.directory);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
@@ -61,6 +62,8 @@ test.each(archives)('members continue with the data directories and the backup i
     if (level >= 11) await expectInvitations(cluster.url(0), JSON.parse(readFileSync(at('invitations.json'), 'utf8')));
     if (level >= 11) await expectExternalNodes(cluster.url(0));
     if (level >= 12) await expectDepartures(cluster.url(0), JSON.parse(readFileSync(at('departures.json'), 'utf8')));
+    if (level >= 14) await expectEnvironmentsAndNames(cluster.url(0));
+    if (level >= 14) await expectReaders(cluster.url(0), JSON.parse(readFileSync(at('readers.json'), 'utf8')));
     // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
     for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
       await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));
