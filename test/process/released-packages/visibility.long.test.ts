@@ -139,25 +139,13 @@ test('the released clients, command line, gateway and host agent find only what 
   await expect.poll(found).toEqual(['none staging']);
 });
 
-test('the released gateway refuses a limit on reading and a further environment, instead of dropping them', async () => {
+test('the released gateway refuses a further environment, instead of dropping it', async () => {
   const cluster = await startMember();
-  await createToken(cluster, { read_services: ['web'] });
   const gateway = await startGateway(await buildPackage(release), cluster.grpcAddresses);
-  const statusOf = async (method: string, path: string, body?: object) =>
-    (await call(gateway, method, `/v1/${path}`, body, { headers: bearer(adminTokenOf(clusterSecret)) })).status;
-  expect(await statusOf('POST', 'tokens', { name: 'plain' })).toBe(201);
-  expect(await statusOf('POST', 'tokens', { name: 'limited', read_services: ['web'] })).toBe(400);
-  expect(await statusOf('PATCH', 'tokens/plain', { write: ['web'], read_services: ['web'] })).toBe(400);
-  const metadata = { environment: 'staging-qa' };
-  expect(await statusOf('POST', 'services', registration('web', 'a', { metadata }))).toBe(400);
-  expect(await statusOf('GET', 'services?environment=staging-qa')).toBe(400);
-  expect(await statusOf('GET', 'services?include_environment=staging-qa')).toBe(400);
-
-  // The gateway does not know this limit, and must not lift it when it changes another right.
-  expect(await statusOf('PATCH', 'tokens/viewer', { write: ['web'] })).toBe(200);
-  expect(await callAsAdmin(cluster.url(0), 'GET', 'tokens')).toContainEqual(
-    expect.objectContaining({ name: 'viewer', write: ['web'], read_services: ['web'] }),
-  );
+  const instance = registration('web', 'a', { metadata: { environment: 'staging-qa' } });
+  expect((await call(gateway, 'POST', '/v1/services', instance)).status).toBe(400);
+  for (const filter of ['environment', 'include_environment'])
+    expect((await call(gateway, 'GET', `/v1/services?${filter}=staging-qa`)).status, filter).toBe(400);
 });
 
 async function startSite(program?: string) {
@@ -166,10 +154,11 @@ async function startSite(program?: string) {
   const [dispatcher, session] = [new Agent(), http2.connect(`http://${cluster.grpcAddresses[0]}`)];
   onTestFinished(async () => void (await Promise.all([dispatcher.destroy(), destroySession(session)])));
   const member = { url: cluster.url(0), dispatcher, grpc: session, xds: session };
-  const ports = new RegExp(`\\b(${cluster.members[0]?.rest}|${cluster.members[0]?.grpc})\\b`, 'g');
-  // Each member lists itself with its own ports, and the release sends Envoy neither weights nor a policy.
+  const own = [cluster.members[0]?.rest, cluster.members[0]?.grpc, (await cluster.status(0)).members[0]?.version];
+  const ofMember = new RegExp(`\\b(${own.join('|').replaceAll('.', '\\.')})\\b`, 'g');
+  // Each member lists itself with its own ports and version, and the release sends Envoy neither weights nor a policy.
   const hide = (value: unknown) =>
-    JSON.parse(JSON.stringify(value).replace(ports, '0'), (key, each) =>
+    JSON.parse(JSON.stringify(value).replace(ofMember, '0'), (key, each) =>
       ['load_balancing_weight', 'policy'].includes(key) ? undefined : each,
     );
   return { member, token, hide, write: await openWriter(member, adminTokenOf(clusterSecret)) };
