@@ -25,6 +25,7 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
   : unknown extends Old | New ? never
   : Old extends string | number | boolean ? (Old extends New ? never : \`\${Path} = \${Old}\`)
   : Old extends AbortSignal | Date ? never
+  : Old extends FormData | URLSearchParams ? (Old extends New ? never : Path)
   : Old extends Promise<infer O> ? Lost<O, Awaited<New>, Path, Depth>
   : Old extends readonly (infer O)[] ? Lost<O, At<Extract<New, readonly unknown[]>, number>, Path, Depth>
   : Old extends (...all: infer P) => infer R
