@@ -51,6 +51,8 @@ const isBefore = (one: Noted, other: Noted): boolean => keyOf(one) < keyOf(other
 export class Mentions {
   readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
   readonly #notes = new TopN<Noted>(maxNotes, isBefore);
+  /** A mere move gets a note only if the other notes leave room. */
+  readonly #moves = new TopN<Noted>(maxNotes, isBefore);
   readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
   readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
   readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
@@ -81,11 +83,10 @@ export class Mentions {
         !vanished && whole.others && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
       if (vanished) this.#vanished.take({ service, verdict });
       // Members have a report of their own.
-      else if (
-        service !== membersService &&
-        (hasFailingCalls || hasMoved || isNotable(verdict, rosterIn(rosters, verdict)))
-      )
+      else if (service === membersService) continue;
+      else if (hasFailingCalls || isNotable(verdict, rosterIn(rosters, verdict)))
         this.#notes.take({ service, verdict });
+      else if (hasMoved) this.#moves.take({ service, verdict });
     }
   }
 
@@ -118,10 +119,12 @@ export class Mentions {
   *describing(nowMs: number): Sliced<Pick<Overview, Fields>> {
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
-    const service_notes = [...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items]
+    const notes = [...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items];
+    const moves = this.#moves.items.slice(0, Math.max(0, maxNotes - notes.length));
+    const service_notes = [...notes, ...(yield* describingEach(moves, this.#facts))]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
-    const service_notes_total = this.#notes.total + this.#clashes.total;
+    const service_notes_total = this.#notes.total + this.#clashes.total + this.#moves.total;
     const minimum_notes = this.#minimums.items.map(({ note }) => note);
     return {
       ...(this.#minimums.total > 0 && { minimum_notes, minimum_notes_total: this.#minimums.total }),

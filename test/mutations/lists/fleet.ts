@@ -168,6 +168,14 @@ export const fleetMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The notes on moves displace those on failures from the overview',
+    file: 'src/projections/views/mentions.ts',
+    search: 'this.#moves.take(',
+    replacement: 'this.#notes.take(',
+    caughtBy: [{ test: 'test/projections/views/why/failing-calls.gate.test.ts', named: 'one of many moves' }],
+  },
+  {
+    problem: null,
     title: 'status omits the crashes that follow a scale-out',
     file: 'src/projections/views/mentions.ts',
     search: 'failures >= severalFailures',

@@ -368,6 +368,19 @@ describe('a change just before the trouble', () => {
     for (const text of [status(), (await why('mail')).summary])
       expect(text).toContain('mail-1 moved from production to staging.');
   });
+
+  test('displaces no line on failures from the status if it is one of many moves', () => {
+    const ids = Array.from({ length: 10 }, (_, n) => `mail${n}/mail-${n}`);
+    for (const id of ids) world.start(id, { environment: 'production' });
+    world.wait(60);
+    for (const id of ids) {
+      world.stop(id, 'stopped by SIGTERM');
+      world.start(id, { environment: 'staging', version: '1.1.0' });
+    }
+    world.call({ shop: { 'pay-1': { ...got500, calls: 30, failures: 10 } } }, 3);
+    expect(readsOf(world).overview.service_notes_total).toBe(11);
+    expect(status()).toContain('10 of 30 calls from shop to pay-1 got 500.');
+  });
 });
 
 describe('failures below an alarm', () => {
