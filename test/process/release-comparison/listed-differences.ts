@@ -30,6 +30,25 @@ const since: Readonly<Record<string, Changes>> = {
         when: ({ released, built }) => released === null && Object(built).overprovisioning_factor !== undefined,
       },
       {
+        reason:
+          'Corrected: expect did not know an environment whose only instance had moved there while it was drained.',
+        title: /^expectation after a drained move/,
+        path: /^status$/,
+        when: ({ released, built }) => released === 404 && built === 200,
+      },
+      {
+        reason: 'Corrected: an instance that had only failed counted as restarted. The two now have a fact each.',
+        path: /facts\.restart in \w+\[\+\]$/,
+        when: ({ built }) => ['new_registration', 'repeated_failures'].includes(Object(built).seen),
+      },
+      {
+        reason: 'Corrected: why took a later change of a drained instance for the beginning of its drain.',
+        title: /why/i,
+        path: /^body(\.explanation)?\.facts\[(\]\.kind|\+\])$/,
+        when: ({ released, built }) =>
+          released ? [released, built].sort().join() === 'change,evidence' : Object(built).kind === 'change',
+      },
+      {
         reason: 'Added: a registration still succeeds, but warns about a tag that looks like an environment.',
         path: /\.warnings(\[\+\])?$/,
         when: ({ released, built }) =>
@@ -64,7 +83,7 @@ const since: Readonly<Record<string, Changes>> = {
         reason: 'Added: the overview has a note on an environment from which an instance has moved away.',
         path: /\.service_notes(\[\+\])?$/,
         when: ({ released, built }) =>
-          !released && [built].flat().every((each) => / moved from /.test(Object(each).text)),
+          !released && [built].flat().every((each) => JSON.stringify(each).includes(' moved from ')),
       },
       {
         reason: 'Added: the number of notes includes those on moves.',

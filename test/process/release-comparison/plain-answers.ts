@@ -22,11 +22,17 @@ function metricsIn(text: string): Record<string, string> {
   return Object.fromEntries([...lines].map(([, name, value]) => [name, value]));
 }
 
-/** Sorts each list of facts into one list for each kind and environment, so that a further kind does not shift the others. */
+/** `why` omits a fact that another environment has in the same words, so the clock decides whether a dated fact repeats. */
+function withoutRepeats(facts: readonly Answer['body'][]): Answer['body'][] {
+  const texts = facts.map(({ text }) => text.replace(/\d{4}-[\d-]+T[\d:]+Z/g, ''));
+  return facts.filter((_, at) => texts.indexOf(texts[at]) === at);
+}
+
+/** Sorts each list of current facts into one list for each kind and environment, so that a further kind does not shift the others. */
 export function withFactsByKind(value: unknown, key = ''): unknown {
-  if (Array.isArray(value) && key.endsWith('facts')) {
+  if (Array.isArray(value) && key.endsWith('facts') && value.some((fact) => 'subject' in fact)) {
     const lists: Record<string, unknown[]> = {};
-    for (const fact of value) {
+    for (const fact of key === 'current_facts' ? withoutRepeats(value) : value) {
       const name = `${fact.kind} in ${fact.environment || 'none'}`;
       lists[name] = [...(lists[name] ?? []), fact];
     }

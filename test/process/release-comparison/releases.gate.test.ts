@@ -19,7 +19,7 @@ import { addedRoutes, listedDifferences } from './listed-differences.ts';
 import { callsIn } from './traffic/calls.ts';
 import { consulTraffic, keepNodesAlive, nodeDrains, openRegion, writesOf } from './traffic/cluster.ts';
 import { commandTraffic } from './traffic/commands.ts';
-import { InstanceTraffic } from './traffic/instances.ts';
+import { expectationAfterDrainedMove, InstanceTraffic } from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
 import { lockAndKeysOf, requestFor } from './traffic/lookups.ts';
@@ -91,6 +91,7 @@ describe.each(seeds)('with seed %i', (seed) => {
 
     // These requests come last, because some of them begin short leases.
     await comparison.sendAll(others.map((route) => requestFor(route, random, lives())));
+    await comparison.sendAll(expectationAfterDrainedMove());
     expect(comparison.faults).toEqual([]);
   });
 

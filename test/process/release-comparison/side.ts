@@ -23,8 +23,12 @@ export interface Side {
   readonly chosen: Map<string, string | number>;
 }
 
-/** No lease ends during a test, unless its registration asks for that. */
-const longLeases = { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
+/** No heartbeat is due and no lease ends during a test, unless its registration asks for that. */
+const longLeases = {
+  MANIFEST_HEARTBEAT_INTERVAL: '200',
+  MANIFEST_UNHEALTHY_AFTER: '600',
+  MANIFEST_REMOVE_AFTER: '1200',
+};
 
 /** Starts a member that runs until the test ends. Anybody may read, and a write needs a token. */
 export async function startSide(root: string, options: Readonly<Record<string, string>>): Promise<Side> {

@@ -33,7 +33,11 @@ const varying: readonly Pattern[] = [
     when: ({ released, built }) =>
       new Set([released, built].map((tag) => String(tag).replace(/[\w-]+"$/, ''))).size === 1,
   },
-  { reason: 'the age of a copy', path: /^headers\.x-(manifest-staleness-ms|consul-lastcontact)$|\.copy_age_seconds$/ },
+  {
+    reason: 'the age of a copy',
+    path: /^headers\.x-(manifest-staleness-ms|consul-lastcontact)$|\.copy_age(_seconds)?$/,
+  },
+  { reason: 'the age of a source', path: /\.sources\[\]\.age$/ },
   { reason: 'the time that a lease has left', path: /\.ask_again_ms\[\]$/, when: areClose },
   { reason: 'the random id of an invitation', title: /invit/i, path: /^body(\.invitations\[\])?\.id$/ },
   {

@@ -1,5 +1,7 @@
 /** The writes of programs that use Manifest's own APIs, over REST and gRPC. */
 
+import { environmentSpelled } from '../../../../src/shared/model/environment-names.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../../src/shared/model/records.ts';
 import type { SimulatedRandom } from '../../../simulation/random.ts';
 import type { Life } from '../../../visibility/history.ts';
 import { chosen, grpc, http, type Step, type StepOptions } from '../steps.ts';
@@ -24,6 +26,34 @@ const versions = ['1.0.0', '1.4.2', '2.0.0', '2.1.0-rc.1', '2.1.0+build.7'];
 
 export const someOf = (random: SimulatedRandom, fields: object, chance = 0.4): object =>
   Object.fromEntries(Object.entries(fields).filter(() => random.chance(chance)));
+
+/** Skips a step while an environment has only drained instances. `expectationAfterDrainedMove` has that case. */
+function unlessAllDrained(name: string, environment: string | undefined, step: Step): Step {
+  const wanted = environmentSpelled(environment?.toLowerCase() ?? '') ?? assumedEnvironment;
+  return {
+    ...step,
+    async send(side) {
+      const { status, body } = await http(`GET /services/${name}/instances`).send(side);
+      const all: InstanceRecord[] = status === 200 ? body : [];
+      const listed = all.filter(({ metadata }) => (metadata.environment ?? assumedEnvironment) === wanted);
+      return listed.length > 0 && listed.every(({ draining }) => draining) ? null : step.send(side);
+    },
+  };
+}
+
+/** A drained instance moves into an empty environment. A difference here changes the reports, so send these steps last. */
+export function* expectationAfterDrainedMove(): Generator<Step> {
+  const instance = { name: 'moving', id: 'm', version: '1.0.0', interfaces: { REST: 'http://10.6.0.2:80' } };
+  yield http('POST /services', { ...instance, metadata: { environment: 'staging' } });
+  yield http('PATCH /services/moving/m/maintenance', { draining: true, force: true });
+  yield http('PATCH /services/moving/m', { metadata: { environment: 'production' } });
+  const step = http('PUT /expectations/moving', { count: 1 });
+  yield {
+    ...step,
+    title: 'expectation after a drained move',
+    send: async (side) => ({ status: (await step.send(side)).status }),
+  };
+}
 
 /** Generates registrations of many shapes, and whatever their programs and operators do next. */
 export class InstanceTraffic {
@@ -131,7 +161,12 @@ export class InstanceTraffic {
       () => either(`PATCH ${path}/maintenance`, 'SetMaintenance', drain),
       () => either(`PATCH ${path}/maintenance`, 'SetGuardedMaintenance', { ...drain, min_up: random.integer(3) }),
       () => either(`PATCH ${path}/maintenance`, 'SetMaintenance', { weight: random.pick([1, 50, 100, 300]) }),
-      () => either(`PUT /expectations/${name}`, 'Expect', { count: random.integer(4), environment }, { name }),
+      () =>
+        unlessAllDrained(
+          name,
+          environment,
+          either(`PUT /expectations/${name}`, 'Expect', { count: random.integer(4), environment }, { name }),
+        ),
       () => either(`DELETE ${path}`, 'Deregister', { ...lease, ...someOf(random, { reason: 'scaled in' }) }),
     ])();
   }
