@@ -150,7 +150,7 @@ try {
     ...cluster.members.map(({ id }) => id),
   ];
   execFileSync('tar', ['-I', 'gzip -9', '-cf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);
-  console.log(`Wrote ${currentArchive}. Add the commit of the release to test/process/released-programs.ts.`);
+  console.log(`Wrote ${currentArchive}. Add the commit of the release to test/harness/released-programs.ts.`);
 } finally {
   client.close();
   await cluster.stop();

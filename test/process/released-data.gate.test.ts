@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { bundle } from '../../scripts/bundle.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { restoreBackup } from '../../src/member/backup/backup-files.ts';
 import type { HistoryPage } from '../../src/shared/model/history.ts';
@@ -10,13 +11,18 @@ import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { runPython } from '../harness/python.ts';
 import { contentOf, releasedData } from '../harness/released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from '../harness/released-level-9.ts';
+import {
+  buildRelease,
+  commitOfLevelTwelve,
+  firstCommitWithChecks,
+  newestArchive,
+} from '../harness/released-programs.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
 import { expectAlignmentAndRemovals } from './released-level-13.ts';
 import { expectEnvironmentsAndNames, expectReaders } from './released-level-14.ts';
-import { buildRelease, commitOfLevelTwelve, firstCommitWithChecks, newestArchive } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
 
@@ -110,7 +116,7 @@ test.each(archives)('members continue with the data directories and the backup i
 test('the Python client drains and deregisters with a reason at a released member', async () => {
   const cluster = await Cluster.start({ nodes: 1, manual: true });
   onTestFinished(() => cluster.stop());
-  cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks));
+  cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks, bundle));
   await cluster.ready();
   await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/live_tests', '-p', 'test_live_released.py'], {
     MANIFEST_TEST_URLS: cluster.url(0),
@@ -118,7 +124,7 @@ test('the Python client drains and deregisters with a reason at a released membe
 });
 
 test("Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards", async () => {
-  const released = await buildRelease(firstCommitWithChecks);
+  const released = await buildRelease(firstCommitWithChecks, bundle);
   const cluster = await Cluster.start({ nodes: 2, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   cluster.startMember(0);
@@ -148,7 +154,7 @@ test("Consul's clients can register thresholds during an upgrade, and the thresh
 test('0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade', async () => {
   const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
-  cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve));
+  cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve, bundle));
   await cluster.ready();
   const url = cluster.url(0);
   const service = { Name: 'ledger', Address: '192.0.2.1', Port: 80, Tags: ['prod'], Meta: { environment: 'prod' } };

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
+import { bundle } from '../../scripts/bundle.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { adminTokenOf } from '../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
 import { contentOf } from '../harness/released-data.ts';
+import { buildRelease, releasedCommits } from '../harness/released-programs.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
-import { buildRelease, releasedCommits } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
 
@@ -14,7 +15,7 @@ const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token
 test.each(Object.entries(releasedCommits))(
   'a cluster of %s is upgraded member by member under load, and has tokens and checks afterwards',
   async (_, commit) => {
-    const released = await buildRelease(commit);
+    const released = await buildRelease(commit, bundle);
     const cluster = await Cluster.start({ manual: true, env: patientRequests });
     onTestFinished(() => cluster.stop());
     const members = [...cluster.members.keys()];

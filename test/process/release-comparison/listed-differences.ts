@@ -3,7 +3,7 @@
  * security hole. A difference that breaks a working program is a fault, and must not be listed.
  */
 
-import { latestReleasedVersion } from '../released-programs.ts';
+import { latestReleasedVersion } from '../../harness/released-programs.ts';
 import type { Pattern } from './differences.ts';
 
 interface Changes {

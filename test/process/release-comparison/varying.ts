@@ -1,8 +1,8 @@
 /** The values that may differ between any two releases. Each must still be present, and must have the same type. */
 
 import { version } from '../../../src/shared/base/runtime/version.ts';
+import { latestReleasedVersion } from '../../harness/released-programs.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
-import { latestReleasedVersion } from '../released-programs.ts';
 import { type Difference, fits, type Pattern } from './differences.ts';
 
 const areTexts = ({ released, built }: Difference): boolean =>

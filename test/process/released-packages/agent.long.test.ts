@@ -9,10 +9,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
+import { latestReleasedLevel } from '../../harness/released-programs.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
-import { latestReleasedLevel } from '../released-programs.ts';
 import { type Build, buildPackage, builds, commandOf, programOf, recentBuilds } from './packages.ts';
 
 const address = '127.0.0.7';

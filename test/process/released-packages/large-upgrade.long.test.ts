@@ -8,10 +8,10 @@ import type * as Rest from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { AssertionFailure, Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
+import { latestReleasedLevel } from '../../harness/released-programs.ts';
 import { registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
-import { latestReleasedLevel } from '../released-programs.ts';
 import { repeat } from './load.ts';
 import { buildPackage, importFrom, latestRelease, programOf } from './packages.ts';
 

@@ -15,7 +15,7 @@ import {
   firstCommitWithChecks,
   latestReleasedLevel,
   releasedCommits,
-} from '../released-programs.ts';
+} from '../../harness/released-programs.ts';
 
 const run = promisify(execFile);
 

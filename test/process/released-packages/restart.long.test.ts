@@ -1,18 +1,19 @@
 import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
+import { bundle } from '../../../scripts/bundle.ts';
 import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
+import { buildRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { buildRelease } from '../released-programs.ts';
 import { builds, latestRelease } from './packages.ts';
 
 const buildsWithRuns = ['level 11', 'level 12', 'level 13'] as const;
 
 test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) =>
-  expectStopAndRepair(await buildRelease(builds[build]), fastProgram()),
+  expectStopAndRepair(await buildRelease(builds[build], bundle), fastProgram()),
 );
 
 test("today's drain does the same at the members of the latest release", async () =>
-  expectStopAndRepair(fastProgram(), await buildRelease(latestRelease)));
+  expectStopAndRepair(fastProgram(), await buildRelease(latestRelease, bundle)));
 
 async function expectStopAndRepair(program: string, member: string): Promise<void> {
   const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program: member });

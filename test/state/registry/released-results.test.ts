@@ -14,13 +14,13 @@ import { decodeCommand, encodeCommand } from '../../../src/state/registry/comman
 import { columnsLevel, levelOf } from '../../../src/state/registry/levels.ts';
 import type { encodeCapture, RegistryCapture } from '../../../src/state/registry/snapshot.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../../harness/machine-driver.ts';
-import { isLongRun } from '../../long-run.ts';
 import {
   checkOut,
   commitOfLevelEleven,
   commitOfLevelThirteen,
   commitOfLevelTwelve,
-} from '../../process/released-programs.ts';
+} from '../../harness/released-programs.ts';
+import { isLongRun } from '../../long-run.ts';
 import { RandomLog } from './random-commands.ts';
 import { RestartLog } from './restart-log.ts';
 

@@ -3,10 +3,9 @@ import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { bundle } from '../../scripts/bundle.ts';
 import { version } from '../../src/shared/base/runtime/version.ts';
-import { projectDirectory } from '../harness/python.ts';
-import { currentArchive, releasedData } from '../harness/released-data.ts';
+import { projectDirectory } from './python.ts';
+import { currentArchive, releasedData } from './released-data.ts';
 
 const run = promisify(execFile);
 
@@ -41,8 +40,15 @@ export const newestArchive =
     ? join(releasedData, `${version}-level-${latestReleasedLevel}.tar.gz`)
     : currentArchive;
 
-/** Builds a commit once, with the packages that are installed now. @returns the path of its program */
-export async function buildRelease(commit: string): Promise<string> {
+/**
+ * Builds a commit once, with the packages that are installed now.
+ * @param bundle the function of `scripts/bundle.ts`. The caller passes it, because the harness imports no script.
+ * @returns the path of the release's program
+ */
+export async function buildRelease(
+  commit: string,
+  bundle: (directory: string, entry: string) => Promise<unknown>,
+): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);
   if (!existsSync(cached)) {
     // Below node_modules, the bundler would take the sources for a package.
