@@ -112,7 +112,7 @@ export class Trial {
     return isLimited(this.#viewer) && (isReport || (service !== undefined && !mayName(this.#viewer, service)));
   }
 
-  /** Whether requests may name all environments. The released gateway does not know that parameter. */
+  /** This is true if requests may name all environments. The released gateway does not know that parameter. */
   #asksForAll(entrance: EntranceName): boolean {
     return isLimited(this.#viewer) && (entrance !== 'gateway' || this.#large.fronts === currentFronts);
   }

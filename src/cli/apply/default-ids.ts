@@ -34,7 +34,7 @@ function isEditOf(entry: Findable, before: Findable): boolean {
 
 const namesOf = (instance: Findable): string => [...environmentsOf(instance), ...environmentPartsOf(instance)].join();
 
-/** Whether the entries have only changed their positions in the file. */
+/** Returns whether the entries have only changed their positions in the file. */
 const isHandedOver = (before: Findable, siblings: readonly Findable[]): boolean =>
   siblings.some((other) => sharesAddress(other, before) && placeOf(other) === placeOf(before));
 

@@ -48,7 +48,7 @@ function fieldsOf({ items }: YAMLMap): Field[] {
 /** Two rules become one if the `-` of the second is forgotten. */
 const isOfTwoRules = (fields: readonly Field[]): boolean => fields.filter(({ name }) => name === 'issuer').length > 1;
 
-/** Whether the callers of the last rule would get a right that only an earlier rule states. */
+/** Returns whether the callers of the last rule would get a right that only an earlier rule states. */
 function passesRightOn(fields: readonly Field[]): boolean {
   const names = fields.map(({ name }) => name);
   const start = Math.min(...['issuer', 'claims'].map((name) => names.lastIndexOf(name)));
@@ -59,7 +59,7 @@ function passesRightOn(fields: readonly Field[]): boolean {
   });
 }
 
-/** Whether the later claims omit a condition of the earlier ones, so that the rule admits more callers. */
+/** Returns whether the later claims omit a condition of the earlier ones, so that the rule admits more callers. */
 function dropsClaim(earlier: unknown, later: unknown): boolean {
   const pathsOf = (claims: unknown) => (isMap(claims) ? conditionsOf(claims).map(({ path }) => path.join('.')) : []);
   return pathsOf(earlier).some((path) => !pathsOf(later).includes(path));

@@ -8,7 +8,7 @@ export interface Difference {
   readonly path: string;
   readonly released: unknown;
   readonly built: unknown;
-  /** Whether the response of the release lacks this field. */
+  /** This is true if the response of the release lacks this field. */
   readonly isAddedField?: boolean;
 }
 

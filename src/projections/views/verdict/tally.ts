@@ -23,7 +23,7 @@ export interface Tally {
   draining: number;
   /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
   counting: number;
-  /** Whether an instance that declares a minimum may be a worker, whose drain would take several instances. */
+  /** This is true if an instance with a minimum may be a worker, whose drain would take several instances. */
   mayHaveWorkers: boolean;
   unknown: number;
   /** The ids of those unknown instances that wait for the first result of a check. */

@@ -42,7 +42,7 @@ export interface UncountedInstance {
   readonly since?: string | undefined;
 }
 
-/** Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. */
+/** These details of the error `too_few_instances` say why a drain is refused. Their lists are sorted by id. */
 export interface Shortfall {
   readonly service: string;
   readonly environment: Environment;
