@@ -18,7 +18,7 @@ import { proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSecondId } from './second-id.ts';
 import { downSince, possibleReturnOf, predecessorsInUse, recordOf, removalsOf } from './succession.ts';
-import { outwaitSuspects } from './suspects.ts';
+import { drainBesideSuspects, type PlainDrain } from './suspects.ts';
 import {
   assumingUp,
   type DrainClient,
@@ -59,7 +59,8 @@ export async function drainInstance(
       // The write fails for the same cause, such as an invalid name, and reports it in its own terms.
       return [];
     });
-  return client.setMaintenance(guarded(update, await outwaitSuspects(read, update, context)));
+  const write: PlainDrain['write'] = (drain, instances) => client.setMaintenance(guarded(drain, instances));
+  return drainBesideSuspects({ read, write }, update, context);
 }
 
 /** The restart of one instance. */

@@ -6,8 +6,9 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import { findSuperseded } from '../../shared/model/drains/addresses.ts';
 import { environmentOf, isGuarded, whyNotCounted } from '../../shared/model/drains/guard.ts';
+import { shortfallIn } from '../../shared/model/drains/refusal.ts';
 import { serversOf, workersOf } from '../../shared/model/drains/servers.ts';
-import type { InstanceRecord, MaintenanceUpdate } from '../../shared/model/records.ts';
+import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../shared/model/records.ts';
 import { countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
@@ -32,28 +33,45 @@ function suspectsAmong(instances: readonly InstanceRecord[]): InstanceRecord[] {
     .filter((each) => whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
 }
 
+/** The calls of one plain drain. `write` gets the instances that were read last. */
+export interface PlainDrain {
+  read(): Promise<readonly InstanceRecord[]>;
+  write(update: MaintenanceUpdate, instances: readonly InstanceRecord[]): Promise<MaintenanceResult>;
+}
+
 /**
- * Reads the instances of a service until no suspect decides whether the drain keeps the minimum, and returns them.
+ * Writes a drain as soon as no suspect decides whether it keeps the minimum.
  * @throws HeldBack if a suspect that the drain needs has missed its heartbeat
  */
-export async function outwaitSuspects(
-  read: () => Promise<readonly InstanceRecord[]>,
-  { id, force, min_up }: MaintenanceUpdate,
+export async function drainBesideSuspects(
+  { read, write }: PlainDrain,
+  update: MaintenanceUpdate,
   { facilities, report, stopped }: DrainContext,
-): Promise<readonly InstanceRecord[]> {
+): Promise<MaintenanceResult> {
   const startMs = facilities.monotonicMs();
   const cause = new WaitingCause(report);
   for (;;) {
     const instances = await read();
-    const record = instances.find((each) => each.id === id);
-    if (!record || force || !isGuarded(record)) return instances;
-    const ids = [id, ...workersOf(record, instances).map((each) => each.id)];
+    const record = instances.find(({ id }) => id === update.id);
+    if (!record || update.force || !isGuarded(record)) return write(update, instances);
+    const seen = { record, instances, ids: [record, ...workersOf(record, instances)].map(({ id }) => id) };
     const suspects = suspectsAmong(instances).filter(
-      (each) => !ids.includes(each.id) && environmentOf(each) === environmentOf(record),
+      (each) => !seen.ids.includes(each.id) && environmentOf(each) === environmentOf(record),
     );
-    const suspectIds = suspects.map((each) => each.id);
-    const count = countWithout({ record, instances, ids }, suspectIds, min_up);
-    if (hasRoom(count) || count.counting_total + suspects.length < count.min_up) return instances;
+    const suspectIds = suspects.map(({ id }) => id);
+    const count = countWithout(seen, suspectIds, update.min_up);
+    if (count.min_up === 0 || count.counting_total + suspects.length < count.min_up) return write(update, instances);
+    if (hasRoom(count)) {
+      // Another drain can take the room after this read. The registry would then grant this one by counting the
+      // suspects, unless the request raises the minimum by their number.
+      const countedSuspects = countWithout(seen, [], update.min_up).counting_total - count.counting_total;
+      if (countedSuspects <= 0) return write(update, instances);
+      try {
+        return await write({ ...update, min_up: count.min_up + countedSuspects }, instances);
+      } catch (error) {
+        if (!shortfallIn(error)) throw error;
+      }
+    }
     const waitedMs = facilities.monotonicMs() - startMs;
     if (suspects.every((each) => waitedMs >= patienceMsFor(each))) throw new HeldBack(count, suspectText);
     cause.note(suspectText);

@@ -93,7 +93,7 @@ it('a restart waits, even without --wait, for the heartbeat that shows an instan
 });
 
 /** Runs a plain drain of the server a, whose every pause takes a second and ends with `meanwhile`. */
-function drainPlainly(min_up: number, meanwhile: () => Promise<void>) {
+function drainPlainly(min_up: number, meanwhile: () => Promise<void>, through = client) {
   let nowMs = 0;
   const facilities = {
     ...client.calls.facilities,
@@ -104,7 +104,7 @@ function drainPlainly(min_up: number, meanwhile: () => Promise<void>) {
       return () => {};
     },
   };
-  return drainInstance(client, { name, id: 'a1', draining: true, min_up }, { facilities, report() {} });
+  return drainInstance(through, { name, id: 'a1', draining: true, min_up }, { facilities, report() {} });
 }
 
 describe.each([
@@ -122,10 +122,37 @@ describe.each([
     await expect(drainPlainly(2, async () => {})).rejects.toThrow(HeldBack);
     expect(await draining()).toEqual([]);
   });
+
+  describe('only after another drain has overtaken it', () => {
+    let overtaken: ManifestClient;
+    beforeEach(async () => {
+      await start('c1', 3);
+      overtaken = new ManifestClient(registry.url);
+      vi.spyOn(overtaken, 'setMaintenance').mockImplementationOnce(async (update) => {
+        await client.setMaintenance({ name, id: 'c1', draining: true });
+        return client.setMaintenance(update);
+      });
+    });
+    afterEach(() => overtaken.close());
+
+    it('passes after its heartbeat', async () => {
+      expect(await drainPlainly(2, () => beat('b1'), overtaken)).toMatchObject({ draining: true });
+    });
+
+    it('is refused without its heartbeat, and states the real minimum', async () => {
+      await expect(drainPlainly(2, async () => {}, overtaken)).rejects.toMatchObject({ details: { min_up: 2 } });
+      expect(await draining()).toEqual(['c1']);
+    });
+  });
 });
 
-it('a plain drain does not wait for an instance that it does not need', async () => {
-  await start('newer', 2);
+it.each([
+  ['an instance', undefined, false],
+  ['an instance that the registry takes for dead', undefined, true],
+  ['a worker', 'b', false],
+])('a plain drain does not wait for %s, if it does not need it', async (_title, server, beats) => {
+  await start('newer', 2, server);
+  if (beats) await beat('newer');
   const pause = vi.fn(async () => {});
   expect(await drainPlainly(1, pause)).toMatchObject({ draining: true });
   expect(pause).not.toHaveBeenCalled();

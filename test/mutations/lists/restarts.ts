@@ -56,6 +56,14 @@ export const restartMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'Two plain drains at one moment are granted for the dead workers of a third server',
+    file: 'src/cli/drain/suspects.ts',
+    search: 'min_up: count.min_up + countedSuspects',
+    replacement: 'min_up: count.min_up',
+    caughtBy: [{ test: 'test/cli/drain/workers.gate.test.ts', named: 'another drain has overtaken it' }],
+  },
+  {
+    problem: null,
     title: "The end of a node's drain also ends the drain of an operator",
     file: 'src/state/registry/drains/holders.ts',
     search: "  node: ['node',",
