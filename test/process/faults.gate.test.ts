@@ -16,7 +16,7 @@ const faultsOfGate = [
   'slow-disk',
 ];
 
-/** In the gate, the simulator and `recovery.gate.test.ts` cover these faults. */
+/** In the gate, the simulator and `healing.gate.test.ts` cover these faults. */
 const furtherFaults = [
   'kill-leader',
   'kill-leader',

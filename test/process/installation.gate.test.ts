@@ -108,7 +108,8 @@ test('the installation on Linux starts a member that saves backups and stops cle
   expect(await exited).toEqual([0, null]);
 });
 
-test('a member that joined with an invitation rejoins with an empty data directory', async () => {
+// In the gate, `healing.gate.test.ts` checks the same promise.
+test.runIf(isLongRun)('a member that joined with an invitation rejoins with an empty data directory', async () => {
   const [config, data] = [local('/etc/manifest/manifest.json'), local('/var/lib/manifest')];
   rmSync(data, { recursive: true, force: true });
   await run('mkdir -p /etc/manifest founder');

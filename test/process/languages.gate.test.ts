@@ -52,31 +52,36 @@ test('the REST requests get the responses that the page shows', async () => {
   }
 });
 
-// Both examples send the same requests. On a new machine, Go first compiles its standard library for a minute.
-for (const tool of isLongRun ? ['java', 'go'] : ['java']) {
-  test.skipIf(toolPath(tool) === '')(`the example registers, returns and deregisters (needs ${tool})`, async () => {
-    const [port, closedPort] = await freePorts(2);
-    const stepWith = (part: string) =>
-      (steps.find(([, code]) => code?.includes(part)) ?? []).map((text = '') => text.replaceAll('9003', String(port)));
-    const [, start = ''] = stepWith(tool === 'go' ? 'go build' : 'java examples');
-    // With `exec`, the signal reaches the program and not its shell.
-    const command = start.replace(/PORT=\d+/, '$& exec').replaceAll('/tmp/', `${cluster.directory}/`);
-    const env = { ...process.env, MANIFEST_URL: `http://127.0.0.1:${closedPort},${cluster.url(0)}` };
-    const service = spawn('bash', ['-c', command], { cwd: projectDirectory, env, stdio: 'inherit' });
-    const exited = once(service, 'exit');
-    onTestFinished(() => void service.kill('SIGKILL'));
+// Both examples must be compiled first, so the gate checks only the requests above.
+for (const tool of ['java', 'go']) {
+  test.runIf(isLongRun && toolPath(tool) !== '')(
+    `the example registers, returns and deregisters (needs ${tool})`,
+    async () => {
+      const [port, closedPort] = await freePorts(2);
+      const stepWith = (part: string) =>
+        (steps.find(([, code]) => code?.includes(part)) ?? []).map((text = '') =>
+          text.replaceAll('9003', String(port)),
+        );
+      const [, start = ''] = stepWith(tool === 'go' ? 'go build' : 'java examples');
+      // With `exec`, the signal reaches the program and not its shell.
+      const command = start.replace(/PORT=\d+/, '$& exec').replaceAll('/tmp/', `${cluster.directory}/`);
+      const env = { ...process.env, MANIFEST_URL: `http://127.0.0.1:${closedPort},${cluster.url(0)}` };
+      const service = spawn('bash', ['-c', command], { cwd: projectDirectory, env, stdio: 'inherit' });
+      const exited = once(service, 'exit');
+      onTestFinished(() => void service.kill('SIGKILL'));
 
-    const { id } = await instanceThatIsUp('greeter');
-    const [, greet = '', shown = ''] = stepWith('greet/Ada');
-    expect(await run(greet)).toBe(shown.trim());
+      const { id } = await instanceThatIsUp('greeter');
+      const [, greet = '', shown = ''] = stepWith('greet/Ada');
+      expect(await run(greet)).toBe(shown.trim());
 
-    expect((await call(cluster.url(0), 'DELETE', `/v1/services/greeter/${id}`)).status).toBe(204);
-    expect(await instanceThatIsUp('greeter')).toMatchObject({ id });
+      expect((await call(cluster.url(0), 'DELETE', `/v1/services/greeter/${id}`)).status).toBe(204);
+      expect(await instanceThatIsUp('greeter')).toMatchObject({ id });
 
-    service.kill('SIGTERM');
-    await exited;
-    expect((await call(cluster.url(0), 'GET', `/v1/services/greeter/${id}`)).status).not.toBe(200);
-  });
+      service.kill('SIGTERM');
+      await exited;
+      expect((await call(cluster.url(0), 'GET', `/v1/services/greeter/${id}`)).status).not.toBe(200);
+    },
+  );
 }
 
 test('the page shows the settings of the example for Spring', () => {

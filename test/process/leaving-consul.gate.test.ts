@@ -11,6 +11,7 @@ import { run } from '../cli/command-line.ts';
 import { Cluster, fastProgram, patientRequests } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { toolPath } from '../harness/tools.ts';
+import { isLongRun } from '../long-run.ts';
 import { consulProgram } from './real-consul.ts';
 
 /** The script has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
@@ -50,7 +51,8 @@ function temporaryDirectory(): string {
 }
 
 describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
-  test('the rehearsal moves a host to its host agent and back', async () => {
+  // In the gate, `setup/setup.gate.test.ts` and `consul-import.gate.test.ts` check the same promise.
+  test.runIf(isLongRun)('the rehearsal moves a host to its host agent and back', async () => {
     const script = withLocalPorts(readFileSync(join(projectDirectory, 'examples/leaving-consul.sh'), 'utf8'))
       .replaceAll('node bin/chora-manifest.js', `node '${fastProgram()}'`)
       .replaceAll('sleep 1;', 'sleep 0.5;');

@@ -1,9 +1,13 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'vitest';
+import { isLongRun } from '../long-run.ts';
 import { clusterWith, continues } from './migrated-cluster.ts';
 
-test.each(['one', 'three'] as const)('the data "%s" of c62372a continues, even after a restart', async (scenario) => {
+/** In the gate, `test/state/migration/migrate.gate.test.ts` opens the data of a single member. */
+const scenarios = isLongRun ? (['one', 'three'] as const) : (['three'] as const);
+
+test.each(scenarios)('the data "%s" of c62372a continues, even after a restart', async (scenario) => {
   const [cluster, expected] = await clusterWith(scenario);
   for (let round = 0; round < 2; round++) {
     for (const i of cluster.members.keys()) cluster.startMember(i);

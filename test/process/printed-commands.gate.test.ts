@@ -8,6 +8,7 @@ import { shellWord } from '../../src/shared/base/text/shell-word.ts';
 import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { fastProgram, freePorts } from '../harness/cluster.ts';
 import { v8Flags } from '../harness/v8-flags.ts';
+import { isLongRun } from '../long-run.ts';
 
 const patiently = { timeout: 60_000, interval: 100 };
 const token = 'a-token-that-only-tests-know';
@@ -125,63 +126,68 @@ const doctorAt = (at: number) => run(`chora-manifest doctor --url http://127.0.0
 
 const healthy = { code: 0, text: expect.stringMatching(/redundancy +ok +3 voters/) };
 
-test('grows to three members, replaces one, and restores a backup on an invited member and on a new machine', async () => {
-  writeFileSync(join(folder, 'token'), token);
-  const options = '--cluster-id shop --ttl-max 5000 --auth-token-file token';
-  const first = await serveFirst(options);
-  expect(await register(port, 'one')).toBe(201);
-  const secret = '--cluster-secret-file d1/cluster-secret';
-  const second = await addMember(`MANIFEST_AUTH_TOKEN=${token} chora-manifest member invite`);
-  const third = await addMember(`chora-manifest member invite ${secret}`);
-  expect([second.port, third.port].map((each) => (each - port) % 100)).toEqual([10, 20]);
-  await expect.poll(() => doctorAt(third.port), patiently).toEqual(healthy);
+// In the gate, the next tests run printed commands. The tests of backups and of the membership check these procedures.
+test.runIf(isLongRun)(
+  'grows to three members, replaces one, and restores a backup on an invited member and on a new machine',
+  async () => {
+    writeFileSync(join(folder, 'token'), token);
+    const options = '--cluster-id shop --ttl-max 5000 --auth-token-file token';
+    const first = await serveFirst(options);
+    expect(await register(port, 'one')).toBe(201);
+    const secret = '--cluster-secret-file d1/cluster-secret';
+    const second = await addMember(`MANIFEST_AUTH_TOKEN=${token} chora-manifest member invite`);
+    const third = await addMember(`chora-manifest member invite ${secret}`);
+    expect([second.port, third.port].map((each) => (each - port) % 100)).toEqual([10, 20]);
+    await expect.poll(() => doctorAt(third.port), patiently).toEqual(healthy);
 
-  const peers = /--peers \S+/.exec((await doctorAt(third.port)).text)?.[0];
-  const addresses = [port, second.port, third.port].map((each, i) => `node-${i + 1}=127.0.0.1:${each + 3}`);
-  expect(peers).toBe(`--peers ${addresses.join(',')}`);
-  await kill(first.child);
-  await serveFirst(`${options} ${peers}`);
-  await expect.poll(async () => (await statusAt(port)).failures_tolerated, patiently).toBe(1);
-  expect((await statusAt(port)).advice).toBeNull();
+    const peers = /--peers \S+/.exec((await doctorAt(third.port)).text)?.[0];
+    const addresses = [port, second.port, third.port].map((each, i) => `node-${i + 1}=127.0.0.1:${each + 3}`);
+    expect(peers).toBe(`--peers ${addresses.join(',')}`);
+    await kill(first.child);
+    await serveFirst(`${options} ${peers}`);
+    await expect.poll(async () => (await statusAt(port)).failures_tolerated, patiently).toBe(1);
+    expect((await statusAt(port)).advice).toBeNull();
 
-  await kill(second.child);
-  const firstFinding = async () => (await doctorAt(port)).text.split('\n')[1];
-  await expect.poll(firstFinding, patiently).toMatch(/^node-2 +problem .*"chora-manifest member replace node-2 /);
-  await expect.poll(() => isReady(port), patiently).toBe(true);
-  const replace = /"(chora-manifest member replace .*)FILE"/.exec(await succeed('chora-manifest status'))?.[1];
-  await addMember(`${replace}d1/cluster-secret`, 'node-2 has left the cluster. It did not respond.');
-  await succeed(`chora-manifest snapshot save backup ${secret}`);
-  await stopAll();
+    await kill(second.child);
+    const firstFinding = async () => (await doctorAt(port)).text.split('\n')[1];
+    await expect.poll(firstFinding, patiently).toMatch(/^node-2 +problem .*"chora-manifest member replace node-2 /);
+    await expect.poll(() => isReady(port), patiently).toBe(true);
+    const replace = /"(chora-manifest member replace .*)FILE"/.exec(await succeed('chora-manifest status'))?.[1];
+    await addMember(`${replace}d1/cluster-secret`, 'node-2 has left the cluster. It did not respond.');
+    await succeed(`chora-manifest snapshot save backup ${secret}`);
+    await stopAll();
 
-  const refusal = await run('chora-manifest snapshot restore backup --data-dir .manifest/node-3');
-  expect(refusal.code).toBe(1);
-  const steps = await succeed(printed(refusal.text, 'mkdir'));
-  expect(steps).not.toContain('warning');
-  await serve(printed(steps, 'chora-manifest serve'), third.port);
-  const invite = `unset MANIFEST_URL; ${printed(steps, 'chora-manifest member invite')}`;
-  // An operator gives the new member the directory that the old one had.
-  const joinLine = `${printed(await succeed(invite), 'chora-manifest join')} --data-dir d1`;
-  await succeed(printed((await run(joinLine)).text, 'mkdir'));
-  const invited = restPortIn(joinLine);
-  await serve(joinLine, invited);
-  await addMember(invite);
-  await expect.poll(() => doctorAt(invited), patiently).toEqual(healthy);
-  await expectRestoredStatus(third.port, 'node-3');
-  await expectRestored(invited);
-  await stopAll();
+    const refusal = await run('chora-manifest snapshot restore backup --data-dir .manifest/node-3');
+    expect(refusal.code).toBe(1);
+    const steps = await succeed(printed(refusal.text, 'mkdir'));
+    expect(steps).not.toContain('warning');
+    await serve(printed(steps, 'chora-manifest serve'), third.port);
+    const invite = `unset MANIFEST_URL; ${printed(steps, 'chora-manifest member invite')}`;
+    // An operator gives the new member the directory that the old one had.
+    const joinLine = `${printed(await succeed(invite), 'chora-manifest join')} --data-dir d1`;
+    await succeed(printed((await run(joinLine)).text, 'mkdir'));
+    const invited = restPortIn(joinLine);
+    await serve(joinLine, invited);
+    await addMember(invite);
+    await expect.poll(() => doctorAt(invited), patiently).toEqual(healthy);
+    await expectRestoredStatus(third.port, 'node-3');
+    await expectRestored(invited);
+    await stopAll();
 
-  const old = folder;
-  useFolder('new');
-  for (const name of ['backup', 'token']) copyFileSync(join(old, name), join(folder, name));
-  const withoutSecrets = await succeed('chora-manifest snapshot restore backup --data-dir data');
-  expect(withoutSecrets).toMatch(/without the old cluster secret.*the old cluster had a token/s);
-  expect((await run(printed(withoutSecrets, 'chora-manifest serve'))).code).toBe(2);
-  const fresh = await succeed('chora-manifest snapshot restore backup --data-dir data --auth-token-file token');
-  await serve(printed(fresh, 'chora-manifest serve'));
-  await addMember(printed(fresh, 'chora-manifest member invite'));
-  await expectRestored(port);
-  await expectRestoredStatus(port, 'node-1');
-}, 240_000);
+    const old = folder;
+    useFolder('new');
+    for (const name of ['backup', 'token']) copyFileSync(join(old, name), join(folder, name));
+    const withoutSecrets = await succeed('chora-manifest snapshot restore backup --data-dir data');
+    expect(withoutSecrets).toMatch(/without the old cluster secret.*the old cluster had a token/s);
+    expect((await run(printed(withoutSecrets, 'chora-manifest serve'))).code).toBe(2);
+    const fresh = await succeed('chora-manifest snapshot restore backup --data-dir data --auth-token-file token');
+    await serve(printed(fresh, 'chora-manifest serve'));
+    await addMember(printed(fresh, 'chora-manifest member invite'));
+    await expectRestored(port);
+    await expectRestoredStatus(port, 'node-1');
+  },
+  240_000,
+);
 
 test('prints only sentences on a terminal while it joins, and how to recover when one of two voters is lost', async () => {
   const first = await serveFirst('--ttl-max 5000');

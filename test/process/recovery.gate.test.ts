@@ -5,6 +5,7 @@ import { restoreBackup } from '../../src/member/backup/backup-files.ts';
 import { DataCopy, flipByte } from '../chaos/faults/data-copy.ts';
 import { type Cluster, startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
+import { isLongRun } from '../long-run.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { frequentSnapshots, idsListed, logOf, registerMany } from './many-instances.ts';
 
@@ -12,28 +13,32 @@ let cluster: Cluster | undefined;
 
 afterEach(() => cluster?.stop());
 
-test('a member with a flipped byte or without some bytes refuses with a clear message and the others go on', async () => {
-  cluster = await startCluster();
-  const acknowledged = await registerMany(cluster, 'solid', 300, 300);
-  const victim = ((await cluster.leader()) + 1) % 3;
-  const directory = cluster.members[victim]?.dataDirectory ?? '';
-  await cluster.kill(victim);
-  for (const damage of [() => flipByte(directory, new SimulatedRandom('flip')), () => cutMiddle(directory)]) {
-    const intact = DataCopy.of(directory);
-    damage();
-    const before = logOf(cluster, victim).length;
-    cluster.startMember(victim);
-    expect(await cluster.exited(victim)).not.toBe(0);
-    const said = logOf(cluster, victim).slice(before);
-    expect(said).toMatch(/damaged/i);
-    expect(said).toContain(directory);
-    intact.restore();
-  }
-  for (const url of cluster.urls.filter((_, i) => i !== victim)) {
-    const listed = await idsListed(url, 'solid');
-    expect(acknowledged.filter((id) => !listed.has(id))).toEqual([]);
-  }
-});
+// In the gate, `every-byte.gate.test.ts` and `healing.gate.test.ts` check the same promise.
+test.runIf(isLongRun)(
+  'a member with a flipped byte or without some bytes refuses with a clear message and the others go on',
+  async () => {
+    cluster = await startCluster();
+    const acknowledged = await registerMany(cluster, 'solid', 300, 300);
+    const victim = ((await cluster.leader()) + 1) % 3;
+    const directory = cluster.members[victim]?.dataDirectory ?? '';
+    await cluster.kill(victim);
+    for (const damage of [() => flipByte(directory, new SimulatedRandom('flip')), () => cutMiddle(directory)]) {
+      const intact = DataCopy.of(directory);
+      damage();
+      const before = logOf(cluster, victim).length;
+      cluster.startMember(victim);
+      expect(await cluster.exited(victim)).not.toBe(0);
+      const said = logOf(cluster, victim).slice(before);
+      expect(said).toMatch(/damaged/i);
+      expect(said).toContain(directory);
+      intact.restore();
+    }
+    for (const url of cluster.urls.filter((_, i) => i !== victim)) {
+      const listed = await idsListed(url, 'solid');
+      expect(acknowledged.filter((id) => !listed.has(id))).toEqual([]);
+    }
+  },
+);
 
 test('a member reports files that were deleted while it runs, and continues until a snapshot replaces them', async () => {
   const running = await startCluster({ env: frequentSnapshots });

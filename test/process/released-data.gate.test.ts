@@ -15,10 +15,12 @@ import {
   buildRelease,
   commitOfLevelTwelve,
   firstCommitWithChecks,
+  latestReleasedLevel,
   newestArchive,
 } from '../harness/released-programs.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { isLongRun } from '../long-run.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
 import { expectAlignmentAndRemovals } from './released-level-13.ts';
@@ -35,8 +37,8 @@ test('the data of this version is saved: run "npm run tool -- fixtures" after yo
   expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(levelOf(newestArchive));
 });
 
-// If this fails, migrate the old format. Never replace the archive of a published release.
-test.each(archives)('members continue with the data directories and the backup in %s', async (archive) => {
+/** Unpacks an archive for a cluster that is not started yet. `continues` checks what the first member then serves. */
+async function unpack(archive: string) {
   const hasReplica = execFileSync('tar', ['-tzf', join(releasedData, archive)]).includes('node-4/');
   const roles = ['voter', 'voter', 'voter', ...(hasReplica ? ['replica'] : [])];
   const cluster = await Cluster.start({ nodes: roles.length, manual: true });
@@ -52,8 +54,6 @@ test.each(archives)('members continue with the data directories and the backup i
   // with clashing names, and four that share an address. Level 14 adds 86, apart from those in further environments.
   const level = levelOf(archive);
   expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174, 14: 260 }[level] ?? 6);
-  if (level >= 12) await expectRowsAndRosters(cluster.directory);
-  if (level >= 13) await expectAlignmentAndRemovals(cluster.directory);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
@@ -80,7 +80,20 @@ test.each(archives)('members continue with the data directories and the backup i
       what: 'the latest feature level',
     });
   };
+  return { cluster, roles, at, level, levelNine, continues };
+}
 
+/**
+ * The gate starts a whole cluster only on the oldest and the newest data. For every archive, it restores the backup, and
+ * `test/state/registry/invariants.test.ts` opens a data directory.
+ */
+const forClusters = archives.filter(
+  (archive) => isLongRun || levelOf(archive) === 5 || levelOf(archive) >= latestReleasedLevel,
+);
+
+// If one of these tests fails, migrate the old format. Never replace the archive of a published release.
+test.each(forClusters)('members continue with the data directories in %s', async (archive) => {
+  const { cluster, roles, level, levelNine, continues } = await unpack(archive);
   for (const i of cluster.members.keys()) cluster.startMember(i);
   await cluster.ready();
   await continues();
@@ -100,8 +113,12 @@ test.each(archives)('members continue with the data directories and the backup i
   expect(registered).toEqual(['expired', 'deregistered', 'drained', 'updated', 'plain']);
   await cluster.sameState();
   expect((await cluster.status(0)).members.map(({ member_role }) => member_role)).toEqual(roles);
+});
 
-  for (const i of cluster.members.keys()) await cluster.kill(i);
+test.each(archives)('a member continues with the backup in %s', async (archive) => {
+  const { cluster, at, level, levelNine, continues } = await unpack(archive);
+  if (level >= 12) await expectRowsAndRosters(cluster.directory);
+  if (level >= 13) await expectAlignmentAndRemovals(cluster.directory);
   rmSync(at('node-1'), { recursive: true });
   await restoreBackup(at('backup.snapshot'), at('node-1'), Date.now());
   cluster.startMember(0, { MANIFEST_PEERS: '' });
@@ -113,7 +130,8 @@ test.each(archives)('members continue with the data directories and the backup i
   }
 });
 
-test('the Python client drains and deregisters with a reason at a released member', async () => {
+// In the gate, `clients/python/tests/test_causes.py` checks these calls against the stub of an older member.
+test.runIf(isLongRun)('the Python client drains and deregisters with a reason at a released member', async () => {
   const cluster = await Cluster.start({ nodes: 1, manual: true });
   onTestFinished(() => cluster.stop());
   cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks, bundle));
@@ -123,66 +141,74 @@ test('the Python client drains and deregisters with a reason at a released membe
   });
 });
 
-test("Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards", async () => {
-  const released = await buildRelease(firstCommitWithChecks, bundle);
-  const cluster = await Cluster.start({ nodes: 2, manual: true, env: patientRequests });
-  onTestFinished(() => cluster.stop());
-  cluster.startMember(0);
-  cluster.startMember(1, {}, released);
-  await cluster.ready();
-  const target = `127.0.0.1:${await freePorts(1)}`;
-  const registerWithConsul = async () => {
-    const Check = { TCP: target, Interval: '2s', Timeout: '8s', FailuresBeforeCritical: 3 };
-    expect((await call(cluster.url(0), 'PUT', '/v1/agent/service/register', { Name: 'db', Check })).status).toBe(200);
-    const [{ timeout, failures_before_critical }] = (await call(cluster.url(1), 'GET', '/v1/services')).body.find(
-      ({ name }: { name: string }) => name === 'db',
-    ).checks;
-    return [timeout, failures_before_critical];
-  };
-  expect(await registerWithConsul()).toEqual([2, undefined]);
-  const native = registration('web', 'web-1', { checks: [{ type: 'tcp', target, failures_before_critical: 3 }] });
-  expect((await call(cluster.url(0), 'POST', '/v1/services', native)).body.message).toMatch(/Upgrade .*node-2/);
+// In the gate, `feature-levels.test.ts` and the upgrade from the latest release check that a level waits for all members.
+test.runIf(isLongRun)(
+  "Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards",
+  async () => {
+    const released = await buildRelease(firstCommitWithChecks, bundle);
+    const cluster = await Cluster.start({ nodes: 2, manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    cluster.startMember(0);
+    cluster.startMember(1, {}, released);
+    await cluster.ready();
+    const target = `127.0.0.1:${await freePorts(1)}`;
+    const registerWithConsul = async () => {
+      const Check = { TCP: target, Interval: '2s', Timeout: '8s', FailuresBeforeCritical: 3 };
+      expect((await call(cluster.url(0), 'PUT', '/v1/agent/service/register', { Name: 'db', Check })).status).toBe(200);
+      const [{ timeout, failures_before_critical }] = (await call(cluster.url(1), 'GET', '/v1/services')).body.find(
+        ({ name }: { name: string }) => name === 'db',
+      ).checks;
+      return [timeout, failures_before_critical];
+    };
+    expect(await registerWithConsul()).toEqual([2, undefined]);
+    const native = registration('web', 'web-1', { checks: [{ type: 'tcp', target, failures_before_critical: 3 }] });
+    expect((await call(cluster.url(0), 'POST', '/v1/services', native)).body.message).toMatch(/Upgrade .*node-2/);
 
-  await cluster.kill(1, 'SIGTERM');
-  cluster.startMember(1);
-  await cluster.ready();
-  await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
-  expect(await registerWithConsul()).toEqual([8, 3]);
-  await cluster.sameState();
-});
+    await cluster.kill(1, 'SIGTERM');
+    cluster.startMember(1);
+    await cluster.ready();
+    await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
+    expect(await registerWithConsul()).toEqual([8, 3]);
+    await cluster.sameState();
+  },
+);
 
-test('0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade', async () => {
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
-  onTestFinished(() => cluster.stop());
-  cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve, bundle));
-  await cluster.ready();
-  const url = cluster.url(0);
-  const service = { Name: 'ledger', Address: '192.0.2.1', Port: 80, Tags: ['prod'], Meta: { environment: 'prod' } };
-  const register = () => call(url, 'PUT', '/v1/agent/service/register', service);
-  const count = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body.length;
-  expect((await register()).status).toBe(200);
+// In the gate, `released-logs.gate.test.ts` and `test/client-cases/environment.test.ts` check the same promise.
+test.runIf(isLongRun)(
+  '0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade',
+  async () => {
+    const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve, bundle));
+    await cluster.ready();
+    const url = cluster.url(0);
+    const service = { Name: 'ledger', Address: '192.0.2.1', Port: 80, Tags: ['prod'], Meta: { environment: 'prod' } };
+    const register = () => call(url, 'PUT', '/v1/agent/service/register', service);
+    const count = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body.length;
+    expect((await register()).status).toBe(200);
 
-  const client = new ManifestClient(url);
-  onTestFinished(() => client.close());
-  const environment = 'Prod' as 'production';
-  await client.register(registration('web', 'a', { permanent: true, metadata: { environment } }));
-  expect(await client.getInstances('web', { environment })).toHaveLength(1);
-  await client.withLock('migrate', { environment }, async () => {});
-  const script = `
+    const client = new ManifestClient(url);
+    onTestFinished(() => client.close());
+    const environment = 'Prod' as 'production';
+    await client.register(registration('web', 'a', { permanent: true, metadata: { environment } }));
+    expect(await client.getInstances('web', { environment })).toHaveLength(1);
+    await client.withLock('migrate', { environment }, async () => {});
+    const script = `
 import sys
 from chora_manifest_client import ManifestClient
 client = ManifestClient(sys.argv[1])
 client.register("web", "1.0.0", {"CLI": "web"}, metadata={"environment": "dev"}, permanent=True)
 assert len(client.get_instances("web", environment="DEV")) == 1`;
-  await runPython(['-c', script, url], { PYTHONPATH: 'clients/python/src' });
+    await runPython(['-c', script, url], { PYTHONPATH: 'clients/python/src' });
 
-  expect(await count('services?service=ledger&environment=production')).toBe(0);
-  await cluster.kill(0, 'SIGTERM');
-  cluster.startMember(0);
-  await cluster.ready();
-  await expect.poll(() => count('services?service=ledger&environment=prod')).toBe(1);
-  expect(await count('health/service/ledger?tag=prod')).toBe(1);
-  expect(await count('services?service=web&environment=prod')).toBe(1);
-  await register();
-  expect(await count('services?service=ledger')).toBe(1);
-});
+    expect(await count('services?service=ledger&environment=production')).toBe(0);
+    await cluster.kill(0, 'SIGTERM');
+    cluster.startMember(0);
+    await cluster.ready();
+    await expect.poll(() => count('services?service=ledger&environment=prod')).toBe(1);
+    expect(await count('health/service/ledger?tag=prod')).toBe(1);
+    expect(await count('services?service=web&environment=prod')).toBe(1);
+    await register();
+    expect(await count('services?service=ledger')).toBe(1);
+  },
+);

@@ -14,6 +14,9 @@ const withoutCapabilities = 'setpriv --bounding-set=-all --inh-caps=-all';
 const restore = 'snapshot restore backup --data-dir new';
 const recover = 'recover --from old --data-dir new';
 
+/** Each variant starts the program at least once, so the gate tries only the first one. */
+const someOf = <T>(variants: readonly T[]): readonly T[] => (isLongRun ? variants : variants.slice(0, 1));
+
 describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that every user can read)", () => {
   let machine: Machine;
   const succeeds = async (script: string): Promise<void> => {
@@ -113,10 +116,17 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     expect(err).toContain('with the rights of the user 65534');
   });
 
-  test.each([
-    ["the user's directory inside a closed one", 'mkdir -m 700 new; install -d -o nobody new/data', 'new/data', 65_534],
-    ["root's directory inside the user's", 'mkdir -m 700 own/data', 'own/data', 0],
-  ])('restore twice into %s, as its owner', async (_, preparation, target, uid) => {
+  test.each(
+    someOf<[string, string, string, number]>([
+      [
+        "the user's directory inside a closed one",
+        'mkdir -m 700 new; install -d -o nobody new/data',
+        'new/data',
+        65_534,
+      ],
+      ["root's directory inside the user's", 'mkdir -m 700 own/data', 'own/data', 0],
+    ]),
+  )('restore twice into %s, as its owner', async (_, preparation, target, uid) => {
     await succeeds(`${preparation}; chmod 700 old`);
     for (const source of ['backup', 'old'])
       await succeeds(`chora-manifest recover --from ${source} --data-dir ${target}`);
@@ -139,14 +149,16 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     await succeeds('chown root own/*; chora-manifest ca --config own/options.json');
   });
 
-  test.each([
-    ['its secret in its data directory', { secure: true }],
-    [
-      'a secret and a token elsewhere',
-      { 'cluster-secret-file': 'private/cluster-secret', 'auth-token-file': 'private/other' },
-    ],
-    ['only a token', { 'auth-token-file': 'private/other' }],
-  ])("work with a member that root runs with the user's configuration and %s", async (_, options) => {
+  test.each(
+    someOf<[string, object]>([
+      [
+        'a secret and a token elsewhere',
+        { 'cluster-secret-file': 'private/cluster-secret', 'auth-token-file': 'private/other' },
+      ],
+      ['its secret in its data directory', { secure: true }],
+      ['only a token', { 'auth-token-file': 'private/other' }],
+    ]),
+  )("work with a member that root runs with the user's configuration and %s", async (_, options) => {
     const host = `127.${randomInt(1, 255)}.${randomInt(255)}.2`;
     machine.write('own/config.json', JSON.stringify({ host, 'data-dir': 'new', ...options }));
     machine.write('run/manifest.sh', 'cd ..; exec chora-manifest serve --config own/config.json');
@@ -192,10 +204,13 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     expect(err).toContain('set TMPDIR');
   });
 
-  test.each(['1777', '777', '2775'])("restore into and below root's directory with the mode %s", async (mode) => {
-    await succeeds(`install -d -g 65534 -m ${mode} new; chora-manifest ${restore}/a/b; chora-manifest ${restore}`);
-    expect([machine.access('new/snapshots'), machine.access('new/a/b')]).toEqual(['root 700', 'root 700']);
-  });
+  test.each(someOf(['1777', '777', '2775']))(
+    "restore into and below root's directory with the mode %s",
+    async (mode) => {
+      await succeeds(`install -d -g 65534 -m ${mode} new; chora-manifest ${restore}/a/b; chora-manifest ${restore}`);
+      expect([machine.access('new/snapshots'), machine.access('new/a/b')]).toEqual(['root 700', 'root 700']);
+    },
+  );
 
   describe('that write one file', () => {
     const host = `127.${randomInt(1, 255)}.${randomInt(255)}.3`;
@@ -218,10 +233,15 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
       ['secret', 'chora-manifest secret --file'],
       ['doctor', bundle],
     ])('%s', (name, command) => {
-      test.each([
-        ["the user's directory", 'true'],
-        ['a directory like /tmp', 'chown root own; chmod 1777 own'],
-      ])("refuses the user's link from %s to a directory of root", async (_, preparation) => {
+      // Each command checks the place with `creatingFile`. So the gate tries all places only with the cheapest command.
+      const placesOf = (places: readonly [string, string][]) => (name === 'secret' ? places : someOf(places));
+
+      test.each(
+        placesOf([
+          ["the user's directory", 'true'],
+          ['a directory like /tmp', 'chown root own; chmod 1777 own'],
+        ]),
+      )("refuses the user's link from %s to a directory of root", async (_, preparation) => {
         await succeeds(`mkdir new; ${preparation}; ${link('../new', 'own/to')}`);
         const { code, err } = await machine.run(`${command} own/to/file`);
         expect([code === 0, machine.has('new/file')]).toEqual([false, false]);
@@ -234,25 +254,21 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
         expect(machine.has('new/file')).toBe(false);
       });
 
-      const places = [
+      const places = placesOf([
         ["the user's directory that root has linked", 'ln -s own new'],
         ["root's directory that root has linked", 'ln -s old new'],
         ["root's directory that root has linked from the user's", 'ln -s $PWD/old own/to; ln -s $PWD/own/to new'],
         ['a directory like /tmp', 'mkdir -m 1777 new'],
         ['the volume of a group', 'install -d -g 65534 -m 2777 new'],
-      ];
+      ]);
 
-      // Each command checks the place with `creatingFile`. So the gate tries all places only with the cheapest command.
-      test.each(isLongRun || name === 'secret' ? places : places.slice(0, 1))(
-        'writes a file of root twice into %s',
-        async (_, preparation) => {
-          await succeeds(preparation);
-          const { err } = await machine.run(`${command} new/file || true; ${command} new/file`);
-          // On a busy machine, `doctor` can find problems.
-          expect(err).not.toMatch(/error: (?!found \d)/);
-          expect(machine.access('new/file')).toBe('root 600');
-        },
-      );
+      test.each(places)('writes a file of root twice into %s', async (_, preparation) => {
+        await succeeds(preparation);
+        const { err } = await machine.run(`${command} new/file || true; ${command} new/file`);
+        // On a busy machine, `doctor` can find problems.
+        expect(err).not.toMatch(/error: (?!found \d)/);
+        expect(machine.access('new/file')).toBe('root 600');
+      });
     });
 
     test.each([

@@ -6,6 +6,7 @@ import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { isLongRun } from '../../long-run.ts';
 import { blocksIn, sectionOf } from '../recipes/pages.ts';
 import { asNobody, canRunAsNobody, Machine, type Result } from './machine.ts';
 
@@ -289,10 +290,14 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     await succeeds(founder, `${/chora-manifest token create .*/.exec(err)} --config ${config}`);
   });
 
-  test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {
-    const machine = newMachine({ hasSystemd: false });
-    const command = `chora-manifest setup --host ${network}9`;
-    machine.start((await succeeds(machine, `${command} --members 5`)).out);
-    await until('four invitations', async () => (await machine.run(command)).out.match(/ mjt_/g)?.length === 4);
-  });
+  // In the gate, the third member and the hosts above run without systemd.
+  test.runIf(isLongRun)(
+    'founds a cluster without systemd, and prints the invitations once the member runs',
+    async () => {
+      const machine = newMachine({ hasSystemd: false });
+      const command = `chora-manifest setup --host ${network}9`;
+      machine.start((await succeeds(machine, `${command} --members 5`)).out);
+      await until('four invitations', async () => (await machine.run(command)).out.match(/ mjt_/g)?.length === 4);
+    },
+  );
 });
