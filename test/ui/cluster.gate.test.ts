@@ -5,6 +5,7 @@ import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
 import { startCluster } from '../harness/cluster.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
@@ -140,7 +141,8 @@ describeInBrowser('the page of the cluster', () => {
     await page.locator('.cluster').getByRole('heading', { name: 'Writes fail: too few disks respond.' }).waitFor();
   });
 
-  it('shows members that fail, and what to do', async () => {
+  // In the gate, `outages.gate.test.ts` and `warnings.gate.test.ts` check the same promise.
+  it.runIf(isLongRun)('shows members that fail, and what to do', async () => {
     const cluster = await startCluster();
     try {
       const leader = await cluster.leader();

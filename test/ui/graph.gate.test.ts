@@ -2,6 +2,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { RelatedService } from '../../src/shared/model/dependencies.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 
@@ -99,23 +100,27 @@ describeInBrowser('the graph', () => {
     expect(moved).toEqual([]);
   });
 
-  it('keeps services where they are while the pointer is on one, so that a click opens the right one', async () => {
-    await using own = await startTestRegistry();
-    await register(own.url, { gateway: ['billing'], web: ['gateway'], shop: ['billing'] });
-    await using page = await openUi(own.url, { path: '/graph' });
-    const gateway = page.locator('.sheet [data-name=gateway]');
-    const names = page.locator('.sheet [data-name]');
-    await gateway.hover();
-    const before = await gateway.boundingBox();
-    await register(own.url, { 'a-first': ['billing'], 'billing-db': [], billing: ['billing-db'] });
-    await page.getByRole('heading', { name: '6 services start in 4 steps.' }).waitFor();
-    // The time that a layout takes.
-    await page.waitForTimeout(1_000);
-    expect(await gateway.boundingBox()).toEqual(before);
-    await page.getByRole('heading', { level: 1 }).hover();
-    await expect.poll(() => names.count(), patience).toBe(6);
-    expect(await gateway.boundingBox()).not.toEqual(before);
-  });
+  // The gate checks on the list of services that rows stay in their place under the pointer.
+  it.runIf(isLongRun)(
+    'keeps services where they are while the pointer is on one, so that a click opens the right one',
+    async () => {
+      await using own = await startTestRegistry();
+      await register(own.url, { gateway: ['billing'], web: ['gateway'], shop: ['billing'] });
+      await using page = await openUi(own.url, { path: '/graph' });
+      const gateway = page.locator('.sheet [data-name=gateway]');
+      const names = page.locator('.sheet [data-name]');
+      await gateway.hover();
+      const before = await gateway.boundingBox();
+      await register(own.url, { 'a-first': ['billing'], 'billing-db': [], billing: ['billing-db'] });
+      await page.getByRole('heading', { name: '6 services start in 4 steps.' }).waitFor();
+      // The time that a layout takes.
+      await page.waitForTimeout(1_000);
+      expect(await gateway.boundingBox()).toEqual(before);
+      await page.getByRole('heading', { level: 1 }).hover();
+      await expect.poll(() => names.count(), patience).toBe(6);
+      expect(await gateway.boundingBox()).not.toEqual(before);
+    },
+  );
 
   it('shows which services break without the selected one, as the API returns them', async () => {
     await using page = await openUi(registry.url, { path: '/graph', theme: 'dark' });
@@ -130,7 +135,8 @@ describeInBrowser('the graph', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('counts all dependents that are gone, although the overview names only ten', async () => {
+  // In the gate, the previous test checks which services break without the selected one.
+  it.runIf(isLongRun)('counts all dependents that are gone, although the overview names only ten', async () => {
     const dependents = Array.from({ length: 15 }, (_, i) => instancesOf(`gone-${i}`, 1, { ttl: failingLease })).flat();
     const metadata = { dependencies: ['ledger'] };
     await using registry = await startWith(dependents.map((each) => ({ ...each, metadata })));
@@ -139,7 +145,8 @@ describeInBrowser('the graph', () => {
     await page.getByText(/^Without ledger: gone-0, .* and 7 more break\./).waitFor();
   });
 
-  it('shows long names in the last column', async () => {
+  // The gate checks long names only on a phone, which has the least room.
+  it.runIf(isLongRun)('shows long names in the last column', async () => {
     const name = 'a-service-with-a-long-name-for-monthly-reports';
     await using other = await startTestRegistry();
     const others = Array.from({ length: 9 }, (_, i) => [`${name}-${i}`, ['database']] as const);
@@ -174,7 +181,8 @@ describeInBrowser('the graph', () => {
     expect(await hiddenOf('xpath=.')).toBe(0);
   });
 
-  it('begins lines at the visible end of a long name', async () => {
+  // The gate checks long names only on a phone, which has the least room.
+  it.runIf(isLongRun)('begins lines at the visible end of a long name', async () => {
     await using other = await startTestRegistry();
     const names = [
       'a-service-with-a-long-name-for-monthly-reports',
@@ -310,7 +318,8 @@ describeInBrowser('the graph', () => {
     }
   });
 
-  it('shows the first services of a large step, and all that are not up', async () => {
+  // In the gate, the last test checks a graph of hundreds of services.
+  it.runIf(isLongRun)('shows the first services of a large step, and all that are not up', async () => {
     await using large = await startTestRegistry();
     const names = Array.from({ length: 150 }, (_, i) => `service-${i + 100}`);
     await register(large.url, { ...Object.fromEntries(names.map((name) => [name, []])), web: ['zz-missing'] });

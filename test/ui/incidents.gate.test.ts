@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
@@ -54,29 +55,37 @@ describeInBrowser('an incident on all pages', () => {
     await fact.waitFor({ state: 'detached' });
   });
 
-  it('reports that a failed service is needed by one that has expired, as the overview does', async () => {
-    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
-    await using registry = await startWith([...billing.map((each) => ({ ...each, ttl })), ...silent]);
-    await registry.advance(120_000);
-    await using page = await openUi(registry.url, { path: '/services' });
-    const database = page.getByRole('row', { name: 'database' });
-    expect(await database.getByRole('cell').nth(6).textContent()).toBe('1');
-    await database.getByRole('link').click();
-    await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
-    await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
-  });
+  // In the gate, the previous test checks that this page agrees with the overview.
+  it.runIf(isLongRun)(
+    'reports that a failed service is needed by one that has expired, as the overview does',
+    async () => {
+      const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
+      await using registry = await startWith([...billing.map((each) => ({ ...each, ttl })), ...silent]);
+      await registry.advance(120_000);
+      await using page = await openUi(registry.url, { path: '/services' });
+      const database = page.getByRole('row', { name: 'database' });
+      expect(await database.getByRole('cell').nth(6).textContent()).toBe('1');
+      await database.getByRole('link').click();
+      await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
+      await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
+    },
+  );
 
-  it('reports that a healthy service is needed by one that has expired, as the graph does', async () => {
-    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
-    const shop = instancesOf('shop', 1, { metadata: { dependencies: ['billing'] } });
-    const crashed = billing.map((each) => ({ ...each, ttl }));
-    await using registry = await startWith([...instancesOf('database', 1), ...crashed, ...shop]);
-    await registry.advance(120_000);
-    await using page = await openUi(registry.url, { path: '/services/database' });
-    await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
-    await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
-    await page.locator('.related').getByRole('link', { name: 'and 1 indirectly' }).waitFor();
-  });
+  // In the gate, the tests above check that the pages agree about a needed service.
+  it.runIf(isLongRun)(
+    'reports that a healthy service is needed by one that has expired, as the graph does',
+    async () => {
+      const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
+      const shop = instancesOf('shop', 1, { metadata: { dependencies: ['billing'] } });
+      const crashed = billing.map((each) => ({ ...each, ttl }));
+      await using registry = await startWith([...instancesOf('database', 1), ...crashed, ...shop]);
+      await registry.advance(120_000);
+      await using page = await openUi(registry.url, { path: '/services/database' });
+      await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
+      await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
+      await page.locator('.related').getByRole('link', { name: 'and 1 indirectly' }).waitFor();
+    },
+  );
 
   it('announces a new problem and the recovery to screen readers', async () => {
     await using registry = await startWith([...billing, ...silent]);
@@ -145,7 +154,8 @@ describeInBrowser('an incident on all pages', () => {
     expect(await problems.getByRole('link', { name: 'database', exact: true }).count()).toBe(1);
   });
 
-  it('does not hide a failure in production behind instances in staging', async () => {
+  // In the gate, `problem-actions.gate.test.ts` checks the same promise.
+  it.runIf(isLongRun)('does not hide a failure in production behind instances in staging', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 600 };
     await using registry = await startWith([
       ...instancesOf('pay', 2, { metadata: { environment: 'staging' } }).slice(1),

@@ -35,7 +35,8 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
-  it('does not claim that all is well at a member that has missed an outage', async () => {
+  // In the gate, `test/process/watch.gate.test.ts` checks that such a member copies the history.
+  it.runIf(isLongRun)('does not claim that all is well at a member that has missed an outage', async () => {
     const cluster = await startCluster({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' } });
     try {
       await cluster.kill(2);
@@ -65,7 +66,8 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
-  it.each(isLongRun ? ['/cluster', '/'] : ['/'])(
+  // In the gate, `cluster.gate.test.ts` checks the page of a removed member.
+  it.runIf(isLongRun).each(['/cluster', '/'])(
     'leads from %s to the remaining members after its own member was removed',
     async (path) => {
       const cluster = await startCluster();

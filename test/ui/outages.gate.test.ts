@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 
 /** Whether something is drawn in the last chart. */
@@ -92,29 +93,33 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
-  it('shows the data on the disk of a member that starts without a majority, and its age', async () => {
-    const cluster = await startCluster();
-    try {
-      await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
-      // The disk learns that an entry is committed only with the next write.
-      await call(cluster.url(0), 'POST', '/v1/services', registration('ledger', 'ledger-1'));
-      for (const i of [0, 1, 2]) await cluster.kill(i);
-      cluster.startMember(0);
-      const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
-      await waitFor(isRunning, { timeoutMs: 60_000, what: 'the first member' });
-      await using page = await openUi(cluster.url(0), { path: '/services' });
-      await page.getByText('No leader: old data from disk').waitFor({ timeout: 30_000 });
-      await page.getByRole('link', { name: 'billing', exact: true }).first().waitFor();
-      await page
-        .getByText(/^\d+ s ago:/)
-        .first()
-        .waitFor();
-      await page.getByRole('link', { name: 'Cluster', exact: true }).click();
-      await page.getByText(/node-1 answers DNS, xDS and stale reads from its data of/).waitFor();
-    } finally {
-      await cluster.stop();
-    }
-  });
+  // In the gate, the first test shows old data without a leader, and `stored-state.gate.test.ts` reads it from a disk.
+  it.runIf(isLongRun)(
+    'shows the data on the disk of a member that starts without a majority, and its age',
+    async () => {
+      const cluster = await startCluster();
+      try {
+        await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
+        // The disk learns that an entry is committed only with the next write.
+        await call(cluster.url(0), 'POST', '/v1/services', registration('ledger', 'ledger-1'));
+        for (const i of [0, 1, 2]) await cluster.kill(i);
+        cluster.startMember(0);
+        const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
+        await waitFor(isRunning, { timeoutMs: 60_000, what: 'the first member' });
+        await using page = await openUi(cluster.url(0), { path: '/services' });
+        await page.getByText('No leader: old data from disk').waitFor({ timeout: 30_000 });
+        await page.getByRole('link', { name: 'billing', exact: true }).first().waitFor();
+        await page
+          .getByText(/^\d+ s ago:/)
+          .first()
+          .waitFor();
+        await page.getByRole('link', { name: 'Cluster', exact: true }).click();
+        await page.getByText(/node-1 answers DNS, xDS and stale reads from its data of/).waitFor();
+      } finally {
+        await cluster.stop();
+      }
+    },
+  );
 
   it('shows nothing of a cluster that has lost all its data once a new one replaces it', async () => {
     const cluster = await startCluster({ nodes: 1 });
@@ -139,26 +144,31 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
-  it('leads from instances that have not reported to their service, even if others of it have', async () => {
-    const cluster = await startCluster({ nodes: 1 });
-    try {
-      const ids = Array.from({ length: 12 }, (_, i) => `billing-${i + 10}`);
-      for (const id of ids) await call(cluster.url(0), 'POST', '/v1/services', registration('billing', id));
-      await call(cluster.url(0), 'POST', '/v1/services', registration('alpha', 'alpha-1'));
-      await cluster.kill(0);
-      cluster.startMember(0);
-      await cluster.ready();
-      await call(cluster.url(0), 'PUT', '/v1/services/billing/billing-10/heartbeat');
-      await call(cluster.url(0), 'PUT', '/v1/services/alpha/alpha-1/heartbeat');
-      await using page = await openUi(cluster.url(0));
-      await page.getByRole('link', { name: '1 more' }).click();
-      await page.locator('table.services tbody tr').first().getByRole('link', { name: 'billing' }).waitFor();
-    } finally {
-      await cluster.stop();
-    }
-  });
+  // In the gate, the first test shows the instances that have not reported.
+  it.runIf(isLongRun)(
+    'leads from instances that have not reported to their service, even if others of it have',
+    async () => {
+      const cluster = await startCluster({ nodes: 1 });
+      try {
+        const ids = Array.from({ length: 12 }, (_, i) => `billing-${i + 10}`);
+        for (const id of ids) await call(cluster.url(0), 'POST', '/v1/services', registration('billing', id));
+        await call(cluster.url(0), 'POST', '/v1/services', registration('alpha', 'alpha-1'));
+        await cluster.kill(0);
+        cluster.startMember(0);
+        await cluster.ready();
+        await call(cluster.url(0), 'PUT', '/v1/services/billing/billing-10/heartbeat');
+        await call(cluster.url(0), 'PUT', '/v1/services/alpha/alpha-1/heartbeat');
+        await using page = await openUi(cluster.url(0));
+        await page.getByRole('link', { name: '1 more' }).click();
+        await page.locator('table.services tbody tr').first().getByRole('link', { name: 'billing' }).waitFor();
+      } finally {
+        await cluster.stop();
+      }
+    },
+  );
 
-  it('offers a page at another member if its own has failed before the page was loaded', async () => {
+  // In the gate, the first test moves to another member, and `shell.gate.test.ts` has a page that cannot be loaded.
+  it.runIf(isLongRun)('offers a page at another member if its own has failed before the page was loaded', async () => {
     const cluster = await startCluster();
     try {
       const own = ((await cluster.leader()) + 1) % 3;

@@ -6,6 +6,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 
@@ -110,7 +111,8 @@ describeInBrowser('the overview', () => {
     }
   });
 
-  it('shows how many instances were up by the clock of the registry', async () => {
+  // In the gate, `incidents.gate.test.ts` and `cluster.gate.test.ts` check the same promise.
+  it.runIf(isLongRun)('shows how many instances were up by the clock of the registry', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     // Unhealthy for 10 of the last 30 minutes.
     await registry.advance(2_400_000);
@@ -159,7 +161,8 @@ describeInBrowser('the overview', () => {
     await using registry = await startTestRegistry();
     using client = new ManifestClient(registry.url);
     const short = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
-    await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl: patient });
+    const longer = { ...patient, unhealthy_after: isLongRun ? 3_000 : 420 };
+    await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl: longer });
     await client.register({ name: 'web', id: 'web-2', version: '1.0.0', interfaces, ttl: short });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
@@ -171,7 +174,7 @@ describeInBrowser('the overview', () => {
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
     await headline(page, 'web is partly down. 1 of 2 instances is serving.').waitFor();
     // The removed one is still missing when another one fails.
-    await registry.advance(2_940_000);
+    await registry.advance((longer.unhealthy_after - 60) * 1_000);
     await headline(page, 'web is down. 0 of 2 instances are serving.').waitFor();
   });
 
@@ -218,7 +221,8 @@ describeInBrowser('the overview', () => {
     await page.getByRole('heading', { name: 'Next step' }).waitFor();
   });
 
-  it('shows new advice on the cluster below the problems while the pointer is on one', async () => {
+  // The gate checks on the list of services that rows stay in their place under the pointer.
+  it.runIf(isLongRun)('shows new advice on the cluster below the problems while the pointer is on one', async () => {
     await using registry = await startWith(instancesOf('web', 1, { metadata: { dependencies: ['mail'] } }));
     await using page = await openUi(registry.url);
     await page.addInitScript('delete globalThis.SharedWorker');
@@ -265,74 +269,82 @@ describeInBrowser('the overview', () => {
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
-  it('shows a service that starts again and again, even in the moments in which it is up', async () => {
-    await using registry = await startWith([
-      ...instancesOf('billing', 2),
-      ...instancesOf('web', 1, { metadata: { dependencies: ['billing'] } }),
-    ]);
-    for (let i = 0; i < 3; i++) {
-      // The problem ends soon after the last failure if they are close together.
-      await registry.advance(60_000);
-      for (const instance of instancesOf('billing', 1)) await registry.register(instance);
-    }
-    await using page = await openUi(registry.url);
-    await headline(page, '1 service needs attention.', '3 instances of 2 services.').waitFor();
-    const problem = page.locator('.problems li', { hasText: 'billing flapping: 2 instances are serving' });
-    await problem.getByText('At risk: web.').waitFor();
+  // In the gate, `service.gate.test.ts` and `overview-maker.gate.test.ts` check the same promise.
+  it.runIf(isLongRun)(
+    'shows a service that starts again and again, even in the moments in which it is up',
+    async () => {
+      await using registry = await startWith([
+        ...instancesOf('billing', 2),
+        ...instancesOf('web', 1, { metadata: { dependencies: ['billing'] } }),
+      ]);
+      for (let i = 0; i < 3; i++) {
+        // The problem ends soon after the last failure if they are close together.
+        await registry.advance(60_000);
+        for (const instance of instancesOf('billing', 1)) await registry.register(instance);
+      }
+      await using page = await openUi(registry.url);
+      await headline(page, '1 service needs attention.', '3 instances of 2 services.').waitFor();
+      const problem = page.locator('.problems li', { hasText: 'billing flapping: 2 instances are serving' });
+      await problem.getByText('At risk: web.').waitFor();
 
-    await page.goto(`${registry.url}/ui/#/services?status=attention`);
-    await page.locator('table.services tbody').getByRole('img', { name: 'flapping' }).waitFor();
-    for (let i = 0; i < 3; i++) {
-      await registry.advance(20_000);
-      await registry.register({ name: 'web', id: `worker-${i}`, version: '1.0.0', interfaces });
-      await registry.deregister({ name: 'web', id: `worker-${i}` });
-    }
-    await page.goto(`${registry.url}/ui/#/services/web`);
-    await headline(page, 'web is flapping. 1 ').waitFor();
+      await page.goto(`${registry.url}/ui/#/services?status=attention`);
+      await page.locator('table.services tbody').getByRole('img', { name: 'flapping' }).waitFor();
+      for (let i = 0; i < 3; i++) {
+        await registry.advance(20_000);
+        await registry.register({ name: 'web', id: `worker-${i}`, version: '1.0.0', interfaces });
+        await registry.deregister({ name: 'web', id: `worker-${i}` });
+      }
+      await page.goto(`${registry.url}/ui/#/services/web`);
+      await headline(page, 'web is flapping. 1 ').waitFor();
 
-    // After a restart of the cluster, clients can still call the instances that are left.
-    const overview = await registry.overview();
-    const problems = overview.problems.map((each) => ({
-      ...each,
-      kind: 'expired',
-      instances_up: 0,
-      verdict: { ...each.verdict, serving: 0 },
-    }));
-    await page.addInitScript('delete globalThis.SharedWorker');
-    await page.route('**/v1/overview*', async (route) => {
-      await route.fulfill({ response: await route.fetch(), json: { ...overview, problems } });
-    });
-    await page.goto(`${registry.url}/ui/#/`);
-    await page.reload();
-    await page.locator('.problems').getByText('flapping', { exact: true }).first().waitFor();
-    await page.getByText('At risk: web.').waitFor();
-  });
+      // After a restart of the cluster, clients can still call the instances that are left.
+      const overview = await registry.overview();
+      const problems = overview.problems.map((each) => ({
+        ...each,
+        kind: 'expired',
+        instances_up: 0,
+        verdict: { ...each.verdict, serving: 0 },
+      }));
+      await page.addInitScript('delete globalThis.SharedWorker');
+      await page.route('**/v1/overview*', async (route) => {
+        await route.fulfill({ response: await route.fetch(), json: { ...overview, problems } });
+      });
+      await page.goto(`${registry.url}/ui/#/`);
+      await page.reload();
+      await page.locator('.problems').getByText('flapping', { exact: true }).first().waitFor();
+      await page.getByText('At risk: web.').waitFor();
+    },
+  );
 
-  it('lets problems stay where they are while the pointer is on one, so that a click opens the right service', async () => {
-    await using registry = await startWith(
-      ['mail', 'web'].flatMap((name) => instancesOf(name, 1, { ttl: failingLease })),
-    );
-    await registry.advance(181_000);
-    await registry.heartbeat({ name: 'web', id: 'web-1' });
-    await using page = await openUi(registry.url);
-    const names = () => page.locator('.problems li b').allTextContents();
-    await page.locator('.problems').getByRole('link', { name: 'mail', exact: true }).hover();
-    await registry.register({
-      name: 'shop',
-      version: '1.0.0',
-      interfaces,
-      metadata: { dependencies: ['billing'] },
-    });
-    await page.getByText('Breaks shop.').waitFor();
-    expect(await names()).toEqual(['mail', 'billing']);
-    // A problem that has ended keeps its place.
-    await registry.heartbeat({ name: 'mail', id: 'mail-1' });
-    await headline(page, '1 service needs attention').waitFor();
-    expect(await names()).toEqual(['mail', 'billing']);
-    expect(await page.getByText('At risk').isVisible()).toBe(false);
-    await page.getByRole('heading', { level: 1 }).hover();
-    await expect.poll(names, { timeout: 30_000 }).toEqual(['billing']);
-  });
+  // The gate checks on the list of services that rows stay in their place under the pointer.
+  it.runIf(isLongRun)(
+    'lets problems stay where they are while the pointer is on one, so that a click opens the right service',
+    async () => {
+      await using registry = await startWith(
+        ['mail', 'web'].flatMap((name) => instancesOf(name, 1, { ttl: failingLease })),
+      );
+      await registry.advance(181_000);
+      await registry.heartbeat({ name: 'web', id: 'web-1' });
+      await using page = await openUi(registry.url);
+      const names = () => page.locator('.problems li b').allTextContents();
+      await page.locator('.problems').getByRole('link', { name: 'mail', exact: true }).hover();
+      await registry.register({
+        name: 'shop',
+        version: '1.0.0',
+        interfaces,
+        metadata: { dependencies: ['billing'] },
+      });
+      await page.getByText('Breaks shop.').waitFor();
+      expect(await names()).toEqual(['mail', 'billing']);
+      // A problem that has ended keeps its place.
+      await registry.heartbeat({ name: 'mail', id: 'mail-1' });
+      await headline(page, '1 service needs attention').waitFor();
+      expect(await names()).toEqual(['mail', 'billing']);
+      expect(await page.getByText('At risk').isVisible()).toBe(false);
+      await page.getByRole('heading', { level: 1 }).hover();
+      await expect.poll(names, { timeout: 30_000 }).toEqual(['billing']);
+    },
+  );
 
   it('moves the focus to the next problem when one is solved', async () => {
     await using registry = await startWith(
@@ -359,55 +371,63 @@ describeInBrowser('the overview', () => {
     await expect.poll(focused).toBe('Timeline');
   });
 
-  it('leads to the service that failed first, even after the services that need it have crashed', async () => {
-    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
-    const instance = { version: '1.0.0', interfaces, ttl };
-    await using registry = await startWith([
-      { ...instance, name: 'vault' },
-      { ...instance, name: 'accounts', metadata: { dependencies: ['vault'] } },
-      ...instancesOf('gateway', 1, { metadata: { dependencies: ['accounts'] } }),
-    ]);
-    await registry.advance(60_000);
-    await using page = await openUi(registry.url);
-    await page.getByText('Breaks gateway.').waitFor();
-    await page.getByText('Breaks accounts.').waitFor();
-    await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).first().click();
-    await headline(page, 'vault is down. It is not registered.', 'Needed by 1 service.').waitFor();
-    await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
-    await page.getByRole('link', { name: 'Graph' }).last().click();
-    await headline(page, 'vault and accounts are down.').waitFor();
-    await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
-    // The order in which they have to start again.
-    const steps = () => page.locator('.startup dd .name').allTextContents();
-    await expect.poll(steps, { timeout: 30_000 }).toEqual(['vault', 'accounts', 'gateway']);
-    expect(page.errors).toEqual([]);
-  });
+  // In the gate, `overview-maker.gate.test.ts` checks the same promise.
+  it.runIf(isLongRun)(
+    'leads to the service that failed first, even after the services that need it have crashed',
+    async () => {
+      const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+      const instance = { version: '1.0.0', interfaces, ttl };
+      await using registry = await startWith([
+        { ...instance, name: 'vault' },
+        { ...instance, name: 'accounts', metadata: { dependencies: ['vault'] } },
+        ...instancesOf('gateway', 1, { metadata: { dependencies: ['accounts'] } }),
+      ]);
+      await registry.advance(60_000);
+      await using page = await openUi(registry.url);
+      await page.getByText('Breaks gateway.').waitFor();
+      await page.getByText('Breaks accounts.').waitFor();
+      await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).first().click();
+      await headline(page, 'vault is down. It is not registered.', 'Needed by 1 service.').waitFor();
+      await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
+      await page.getByRole('link', { name: 'Graph' }).last().click();
+      await headline(page, 'vault and accounts are down.').waitFor();
+      await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
+      // The order in which they have to start again.
+      const steps = () => page.locator('.startup dd .name').allTextContents();
+      await expect.poll(steps, { timeout: 30_000 }).toEqual(['vault', 'accounts', 'gateway']);
+      expect(page.errors).toEqual([]);
+    },
+  );
 
-  it('names problems that are close together beside their strokes, without covering one by the other', async () => {
-    const short = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 3_600 };
-    const problems = ['first-problem', 'second-problem'];
-    await using registry = await startWith([
-      ...['a', 'b', 'c'].flatMap((name) => instancesOf(name, 20)),
-      ...instancesOf('g', 15),
-      ...problems.map((name) => ({ name, id: name, version: '1.0.0', interfaces, ttl: short })),
-    ]);
-    await registry.advance(30_000);
-    await using page = await openUi(registry.url);
-    await headline(page, '2 services need attention').waitFor();
-    const labels = await page.locator('.strip span.bad:not([hidden])').evaluateAll((all) =>
-      all.map((label) => {
-        const { left, right } = label.getBoundingClientRect();
-        return { name: label.textContent, left, right };
-      }),
-    );
-    expect(labels.map(({ name }) => name)).toEqual(problems);
-    expect(labels[1]?.left).toBeGreaterThan(labels[0]?.right ?? 0);
-    // The names of the others appear at the pointer.
-    const other = page.locator('.strip').getByText('a', { exact: true });
-    expect(await other.isVisible()).toBe(false);
-    await page.locator('.strip a').first().hover();
-    await other.waitFor();
-  });
+  // In the gate, the next test checks the names in the strip.
+  it.runIf(isLongRun)(
+    'names problems that are close together beside their strokes, without covering one by the other',
+    async () => {
+      const short = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 3_600 };
+      const problems = ['first-problem', 'second-problem'];
+      await using registry = await startWith([
+        ...['a', 'b', 'c'].flatMap((name) => instancesOf(name, 20)),
+        ...instancesOf('g', 15),
+        ...problems.map((name) => ({ name, id: name, version: '1.0.0', interfaces, ttl: short })),
+      ]);
+      await registry.advance(30_000);
+      await using page = await openUi(registry.url);
+      await headline(page, '2 services need attention').waitFor();
+      const labels = await page.locator('.strip span.bad:not([hidden])').evaluateAll((all) =>
+        all.map((label) => {
+          const { left, right } = label.getBoundingClientRect();
+          return { name: label.textContent, left, right };
+        }),
+      );
+      expect(labels.map(({ name }) => name)).toEqual(problems);
+      expect(labels[1]?.left).toBeGreaterThan(labels[0]?.right ?? 0);
+      // The names of the others appear at the pointer.
+      const other = page.locator('.strip').getByText('a', { exact: true });
+      expect(await other.isVisible()).toBe(false);
+      await page.locator('.strip a').first().hover();
+      await other.waitFor();
+    },
+  );
 
   it('names the worst problem in the strip rather than others beside it', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 3_600 };

@@ -7,6 +7,7 @@ import { related } from '../../src/shared/model/dependencies.ts';
 import { withHttpLibraries } from '../harness/http-libraries.ts';
 import { outputOf, projectDirectory, runPython } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { expectReadable } from './readable-table.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
@@ -174,7 +175,8 @@ describeInBrowser('the page of a service', () => {
     }
   });
 
-  it('also marks a draining instance that is unhealthy', async () => {
+  // In the gate, the previous test marks draining instances.
+  it.runIf(isLongRun)('also marks a draining instance that is unhealthy', async () => {
     await using registry = await startWith(instancesOf('billing', 2, { ttl: failingLease }));
     await registry.setMaintenance({ name: 'billing', id: 'billing-2', draining: true });
     await registry.advance(181_000);
@@ -315,7 +317,8 @@ describeInBrowser('the page of a service', () => {
     }
   });
 
-  it('shows long names of fields beside their values on a phone', async () => {
+  // In the gate, the previous test checks long names on a phone.
+  it.runIf(isLongRun)('shows long names of fields beside their values on a phone', async () => {
     const key = 'kubernetes.io/revision-of-the-deployment-of-the-controller';
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { [key]: 'forty-two' } }));
     const [{ revision } = { revision: 0 }] = await registry.getInstances('mail');
@@ -373,25 +376,33 @@ describeInBrowser('the page of a service', () => {
     expect(ids.slice(0, 3)).toEqual(['mail-28', 'mail-29', 'mail-1']);
   });
 
-  it('lets instances stay where they are while the pointer is on one, so that a click opens the right one', async () => {
-    const failing = { ...late, version: '1.0.0', ttl: { ...longLease, heartbeat_interval: 60, unhealthy_after: 300 } };
-    await using registry = await startWith([...instancesOf('billing', 2), failing]);
-    await using page = await openUi(registry.url, { path: '/services/billing' });
-    const ids = () => page.locator('tbody button').allTextContents();
-    await page.getByRole('button', { name: 'billing-1' }).hover();
-    await registry.advance(600_000);
-    await page.getByRole('img', { name: 'unhealthy' }).waitFor();
-    expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late']);
-    const [first] = instancesOf('billing', 1);
-    if (first) await registry.register({ ...first, id: 'billing-0' });
-    await expect.poll(ids, patience).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
-    // One that is gone keeps its place, as in a deployment with new ids.
-    await registry.deregister({ name: 'billing', id: 'billing-1' });
-    await page.locator('.removed').getByRole('button', { name: 'billing-1, removed' }).waitFor();
-    expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
-    await page.getByRole('heading', { level: 1 }).hover();
-    await expect.poll(ids, patience).toEqual(['billing-late', 'billing-0', 'billing-2']);
-  });
+  // The gate checks on the list of services that rows stay in their place under the pointer.
+  it.runIf(isLongRun)(
+    'lets instances stay where they are while the pointer is on one, so that a click opens the right one',
+    async () => {
+      const failing = {
+        ...late,
+        version: '1.0.0',
+        ttl: { ...longLease, heartbeat_interval: 60, unhealthy_after: 300 },
+      };
+      await using registry = await startWith([...instancesOf('billing', 2), failing]);
+      await using page = await openUi(registry.url, { path: '/services/billing' });
+      const ids = () => page.locator('tbody button').allTextContents();
+      await page.getByRole('button', { name: 'billing-1' }).hover();
+      await registry.advance(600_000);
+      await page.getByRole('img', { name: 'unhealthy' }).waitFor();
+      expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late']);
+      const [first] = instancesOf('billing', 1);
+      if (first) await registry.register({ ...first, id: 'billing-0' });
+      await expect.poll(ids, patience).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
+      // One that is gone keeps its place, as in a deployment with new ids.
+      await registry.deregister({ name: 'billing', id: 'billing-1' });
+      await page.locator('.removed').getByRole('button', { name: 'billing-1, removed' }).waitFor();
+      expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
+      await page.getByRole('heading', { level: 1 }).hover();
+      await expect.poll(ids, patience).toEqual(['billing-late', 'billing-0', 'billing-2']);
+    },
+  );
 
   it('moves the focus to the first of the related services that were hidden', async () => {
     const dependencies = Array.from({ length: 15 }, (_, i) => `service-${i + 10}`);

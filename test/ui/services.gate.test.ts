@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 import { expectNames, rowsOf, type Ui } from './services-table.ts';
@@ -165,20 +166,24 @@ describeInBrowser('the services page', () => {
     await expectNames(page, 'ads', 'pdf', 'mail', 'billing', 'accounts');
   });
 
-  it('lets rows stay where they are for some seconds after a touch, because no finger is on the list while somebody reads', async () => {
-    await using registry = await startWith(fleet);
-    await using page = await openUi(registry.url, { path: '/services?sort=-instances', size: 'phone' });
-    await expectNames(page, 'pdf', 'mail', 'billing', 'gateway');
-    await page.setViewportSize({ width: 390, height: 420 });
-    const { x = 0, y = 0 } = (await page.getByRole('row', { name: 'mail' }).locator('.up').boundingBox()) ?? {};
-    const devtools = await page.context().newCDPSession(page);
-    const finger = { gestureSourceType: 'touch', yDistance: -20 } as const;
-    await devtools.send('Input.synthesizeScrollGesture', { x: x + 5, y: y + 5, ...finger });
-    await Promise.all(instancesOf('gateway', 9, gateway).map((instance) => registry.register(instance)));
-    await page.getByRole('cell', { name: '9', exact: true }).waitFor();
-    await expectNames(page, 'pdf', 'mail', 'billing', 'gateway');
-    await expectNames(page, 'pdf', 'gateway', 'mail', 'billing');
-  });
+  // In the gate, the previous test keeps the rows in their place for the pointer and the focus.
+  it.runIf(isLongRun)(
+    'lets rows stay where they are for some seconds after a touch, because no finger is on the list while somebody reads',
+    async () => {
+      await using registry = await startWith(fleet);
+      await using page = await openUi(registry.url, { path: '/services?sort=-instances', size: 'phone' });
+      await expectNames(page, 'pdf', 'mail', 'billing', 'gateway');
+      await page.setViewportSize({ width: 390, height: 420 });
+      const { x = 0, y = 0 } = (await page.getByRole('row', { name: 'mail' }).locator('.up').boundingBox()) ?? {};
+      const devtools = await page.context().newCDPSession(page);
+      const finger = { gestureSourceType: 'touch', yDistance: -20 } as const;
+      await devtools.send('Input.synthesizeScrollGesture', { x: x + 5, y: y + 5, ...finger });
+      await Promise.all(instancesOf('gateway', 9, gateway).map((instance) => registry.register(instance)));
+      await page.getByRole('cell', { name: '9', exact: true }).waitFor();
+      await expectNames(page, 'pdf', 'mail', 'billing', 'gateway');
+      await expectNames(page, 'pdf', 'gateway', 'mail', 'billing');
+    },
+  );
 
   it('shows the versions also at 200 % zoom', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
@@ -305,7 +310,8 @@ describeInBrowser('the services page', () => {
     }
   });
 
-  it('distinguishes versions that differ at the end, even on the page of the service', async () => {
+  // In the gate, the previous test checks the same for names.
+  it.runIf(isLongRun)('distinguishes versions that differ at the end, even on the page of the service', async () => {
     const versions = ['a1b2c3d', '9f8e7d6'].map((end) => `1.14.0-main.20261224.${end}`);
     await using registry = await startWith(versions.flatMap((version, i) => instancesOf('mail', 3 - i, { version })));
     for (const path of ['/services', '/services/mail']) {
@@ -387,27 +393,31 @@ describeInBrowser('the services page', () => {
     await page.getByRole('link', { name: 'service-399' }).waitFor();
   });
 
-  it('continues after "Back" at the link that the keyboard had followed, and not at the top of the page', async () => {
-    await using registry = await startWith(
-      Array.from({ length: 40 }, (_, i) => instancesOf(`service-${i + 10}`, 1)).flat(),
-    );
-    await using page = await openUi(registry.url, { path: '/services' });
-    const focused = () => page.evaluate('document.activeElement.textContent');
-    for (const name of ['service-40', 'service-41']) {
-      if (name === 'service-40') await page.getByRole('link', { name }).focus();
-      else await page.keyboard.press('Tab');
-      await page.keyboard.press('Enter');
-      await page.getByRole('heading', { level: 1, name }).waitFor();
+  // In the gate, `navigation.gate.test.ts` checks the same promise.
+  it.runIf(isLongRun)(
+    'continues after "Back" at the link that the keyboard had followed, and not at the top of the page',
+    async () => {
+      await using registry = await startWith(
+        Array.from({ length: 40 }, (_, i) => instancesOf(`service-${i + 10}`, 1)).flat(),
+      );
+      await using page = await openUi(registry.url, { path: '/services' });
+      const focused = () => page.evaluate('document.activeElement.textContent');
+      for (const name of ['service-40', 'service-41']) {
+        if (name === 'service-40') await page.getByRole('link', { name }).focus();
+        else await page.keyboard.press('Tab');
+        await page.keyboard.press('Enter');
+        await page.getByRole('heading', { level: 1, name }).waitFor();
+        await page.goBack();
+        await expect.poll(focused).toBe(name);
+      }
+      // The pointer leaves the focus at the page.
+      await page.getByRole('link', { name: 'service-42' }).click();
+      await page.getByRole('heading', { level: 1, name: 'service-42' }).waitFor();
       await page.goBack();
-      await expect.poll(focused).toBe(name);
-    }
-    // The pointer leaves the focus at the page.
-    await page.getByRole('link', { name: 'service-42' }).click();
-    await page.getByRole('heading', { level: 1, name: 'service-42' }).waitFor();
-    await page.goBack();
-    await page.getByRole('link', { name: 'service-42' }).waitFor();
-    expect(await page.evaluate('document.activeElement.tagName')).toBe('MAIN');
-  });
+      await page.getByRole('link', { name: 'service-42' }).waitFor();
+      expect(await page.evaluate('document.activeElement.tagName')).toBe('MAIN');
+    },
+  );
 
   it('never hides the focus below the titles of the table', async () => {
     const names = Array.from({ length: 60 }, (_, i) => `service-${i + 10}`);

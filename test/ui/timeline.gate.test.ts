@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { HistoryPage } from '../../src/shared/model/history.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
@@ -354,7 +355,8 @@ describeInBrowser('the timeline', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('leads from a paused list to the changes before it, and back', async () => {
+  // The gate checks above that the list pauses under the pointer, and that it pages to older changes.
+  it.runIf(isLongRun)('leads from a paused list to the changes before it, and back', async () => {
     await using many = await startTestRegistry();
     using other = new ManifestClient([many.url], { timeoutMs: 60_000 });
     const registerHundred = async (name: string) => {
@@ -390,7 +392,8 @@ describeInBrowser('the timeline', () => {
     await expect.poll(() => rows.first().textContent(), patience).toContain('old-100-1');
   });
 
-  it('stays where it is when new changes replace all others', async () => {
+  // The gate checks above that the list pauses under the pointer, and that it pages to older changes.
+  it.runIf(isLongRun)('stays where it is when new changes replace all others', async () => {
     await using many = await startTestRegistry();
     using other = new ManifestClient([many.url], { timeoutMs: 60_000 });
     for (let number = 1; number <= 101; number++) await other.register(instanceOf(`old-${number}`, 1));
