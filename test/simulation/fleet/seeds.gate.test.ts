@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { timeLimit } from '../../background/time-limit.ts';
+import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../random.ts';
 import { keptPromises, live } from './live.ts';
 import { plainDay, randomDay } from './random-day.ts';
@@ -8,7 +9,7 @@ import { plainDay, randomDay } from './random-day.ts';
 const limitMs = timeLimit(120_000);
 
 /** The plain day of each of these seeds has found a fault of the reports. Seeds 122 and 324 have containers. */
-const seeds = [10, 27, 28, 29, 31, 33, 54, 122, 124, 126, 324, 22_032];
+const seeds = [33, 122, 324, 22_032, ...(isLongRun ? [10, 27, 28, 29, 31, 54, 124, 126] : [])];
 
 test.each(seeds)(
   'a fleet keeps its promises under seed %i',

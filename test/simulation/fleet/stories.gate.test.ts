@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { timeLimit } from '../../background/time-limit.ts';
+import { isLongRun } from '../../long-run.ts';
 import { hasPromtool } from './alerts.ts';
 import { live } from './live.ts';
 import type { Story } from './story.ts';
@@ -11,7 +12,31 @@ const separator = '\n----\n';
 
 const hasAlerts = hasPromtool();
 
-describe.each(readdirSync(directory))('the story %s', (name) => {
+/** These days are among the longest, and no known bug needs them. Only the long checks run them. */
+const longStories: readonly string[] = [
+  'added-container-keeps-crashing.txt',
+  'broken-release-moves.txt',
+  'call-once-a-minute.txt',
+  'mass-silence-grace.txt',
+  'move-during-cut.txt',
+  'node-problem-before-the-history.txt',
+  'reboot-after-bad-release.txt',
+  'reboot-before-the-history.txt',
+  'reboot-while-registry-is-down.txt',
+  'registry-restarts-in-bad-release.txt',
+  'release-after-failing-instance.txt',
+  'replacement-starts-first.txt',
+  'restart-beside-bad-url.txt',
+  'restart-long-cut.txt',
+  'restart-long-failure.txt',
+  'silent-before-ready.txt',
+  'slow-crash-loop.txt',
+  'two-repairs.txt',
+];
+
+const names = readdirSync(directory).filter((name) => isLongRun || !longStories.includes(name));
+
+describe.each(names)('the story %s', (name) => {
   const [day = ''] = readFileSync(directory + name, 'utf8').split(separator);
   let story: Story;
 
