@@ -12,14 +12,15 @@ const files = {
   // Most tests use staging as their second environment.
   staging: [
     'test/server/api/selector/leader-of-production.gate.test.ts',
-    'test/state/registry/locks/elections.test.ts',
     'test/shared/model/drains/guard.gate.test.ts',
     'test/state/registry/drains/instance-drains.gate.test.ts',
     'test/projections/views/environments.gate.test.ts',
     'test/projections/views/verdict/states.gate.test.ts',
     'test/projections/views/verdict/facts.gate.test.ts',
     'test/projections/views/why/leaders.gate.test.ts',
-    ...(isLongRun ? ['test/member/service/guarded-drains.gate.test.ts'] : []),
+    ...(isLongRun
+      ? ['test/member/service/guarded-drains.gate.test.ts', 'test/state/registry/locks/elections.test.ts']
+      : []),
   ],
 };
 

@@ -69,10 +69,12 @@ export const onEachNode: readonly string[] = [
 export const onOuterNodes: readonly string[] = [
   'test/server/api/grpc/grpc-clients.gate.test.ts',
   'test/server/api/http/fast-path.gate.test.ts',
+  'test/server/api/rest/watch.gate.test.ts',
   'test/shared/base/runtime/young-generation.gate.test.ts',
   'test/client/calls/calls.gate.test.ts',
   'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
   'test/consensus/transport/peer-codec.test.ts',
+  'test/consensus/transport/tls/peer-tls.gate.test.ts',
 ];
 
 /** These supported versions of Node.js are neither the oldest nor the newest. */

@@ -15,6 +15,7 @@ import type { Metadata } from '../../../src/shared/model/records.ts';
 import type { InstanceFilter } from '../../../src/shared/model/service.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../state/registry/instances.ts';
 
 function eventOf(revision: number, name: string, metadata: Metadata = {}, previous?: Instance): RegistryEvent {
@@ -77,49 +78,55 @@ class World {
   }
 }
 
-test.each([
+const histories = [
   { seed: 1, historyEvents: 50_000 },
   { seed: 2, historyEvents: 10 },
   { seed: 3, historyEvents: 1_500 },
   { seed: 4, historyEvents: 1_500, topicIndexBytes: 30_000 },
-])('watches get the same events as a plain filter, across restarts and snapshots: %o', async ({ seed, ...limits }) => {
-  const random = new SeededRandom(seed);
-  const world = new World(limits);
-  const word = () => `w-${random.integer(random.oneOf([3, 40, 500]))}`;
-  const words = (count: number) => Array.from({ length: count }, word);
-  const metadata = () => ({
-    tags: words(random.integer(100) === 0 ? 80 : random.integer(3)),
-    dependencies: words(random.integer(2)),
-  });
-  const anyFilter = () =>
-    random.oneOf<InstanceFilter>([
-      { services: words(random.oneOf([1, 1, 3, 40])) },
-      { services: words(3), tags: words(1) },
-      { tags: words(random.oneOf([1, 1, 2])) },
-      { dependency: word() },
-      { name: word() },
-    ]);
-  const latest = new Map<string, Instance>();
-  let received = 0;
-  await world.restart();
-  for (const step of ['wait', 'store', 'restart', 'snapshot', 'restart'] as const) {
-    for (let count = 600 + random.integer(1_200); count > 0; count--) {
-      const name = word();
-      latest.set(name, world.append(name, metadata(), latest.get(name)));
+];
+
+// The last history has its events in memory and on disk, and its index drops sections.
+test.each(isLongRun ? histories : histories.slice(-1))(
+  'watches get the same events as a plain filter, across restarts and snapshots: %o',
+  async ({ seed, ...limits }) => {
+    const random = new SeededRandom(seed);
+    const world = new World(limits);
+    const word = () => `w-${random.integer(random.oneOf([3, 40, 500]))}`;
+    const words = (count: number) => Array.from({ length: count }, word);
+    const metadata = () => ({
+      tags: words(random.integer(100) === 0 ? 80 : random.integer(3)),
+      dependencies: words(random.integer(2)),
+    });
+    const anyFilter = () =>
+      random.oneOf<InstanceFilter>([
+        { services: words(random.oneOf([1, 1, 3, 40])) },
+        { services: words(3), tags: words(1) },
+        { tags: words(random.oneOf([1, 1, 2])) },
+        { dependency: word() },
+        { name: word() },
+      ]);
+    const latest = new Map<string, Instance>();
+    let received = 0;
+    await world.restart();
+    for (const step of ['wait', 'store', 'restart', 'snapshot', 'restart'] as const) {
+      for (let count = 600 + random.integer(1_200); count > 0; count--) {
+        const name = word();
+        latest.set(name, world.append(name, metadata(), latest.get(name)));
+      }
+      if (step === 'store') await world.archive.store();
+      if (step === 'restart') await world.restart(random.integer(1_500));
+      if (step === 'snapshot') world.installSnapshot();
+      for (let count = 0; count < 25; count++) {
+        const [from, filter] = [random.integer(world.events.length), anyFilter()];
+        const expected = world.events.slice(from).filter((event) => concerns(event, filter));
+        const revisions = expected.map(({ revision }) => revision);
+        expect(await world.watch(from, filter), JSON.stringify({ step, from, filter })).toEqual(revisions);
+        received += revisions.length;
+      }
     }
-    if (step === 'store') await world.archive.store();
-    if (step === 'restart') await world.restart(random.integer(1_500));
-    if (step === 'snapshot') world.installSnapshot();
-    for (let count = 0; count < 25; count++) {
-      const [from, filter] = [random.integer(world.events.length), anyFilter()];
-      const expected = world.events.slice(from).filter((event) => concerns(event, filter));
-      const revisions = expected.map(({ revision }) => revision);
-      expect(await world.watch(from, filter), JSON.stringify({ step, from, filter })).toEqual(revisions);
-      received += revisions.length;
-    }
-  }
-  expect(received).toBeGreaterThan(5_000);
-});
+    expect(received).toBeGreaterThan(5_000);
+  },
+);
 
 test.each<InstanceFilter>([{ services: ['rare'] }, { tags: ['pci'] }, { dependency: 'bank' }])(
   'a watch of %o reads only the page with its event, even before the snapshot once the index is filled',

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { timeLimit } from '../../background/time-limit.ts';
 import { captureOf, throughSnapshot } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
 import { dayOf, type Truth } from './days.ts';
 import { Stage, service } from './stage.ts';
 
@@ -47,7 +48,7 @@ test('on generated days, the median answer of why has at most 35 words', { timeo
 test('a member that restarts from a snapshot every minute has the rosters of one that never restarts', {
   timeout: timeLimit(300_000),
 }, () => {
-  for (let seed = 950_000; seed < 950_008; seed++) {
+  for (let seed = 950_000; seed < (isLongRun ? 950_008 : 950_002); seed++) {
     const restarting = minutesOf(seed, 3);
     for (const { stage } of minutesOf(seed, 3)) {
       const other: Stage = restarting.next().value.stage;

@@ -3,6 +3,7 @@ import type { ReadonlyRosters } from '../../../src/projections/roster/rosters.ts
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { timeLimit } from '../../background/time-limit.ts';
+import { isLongRun } from '../../long-run.ts';
 import type { Act, Profile } from './days.ts';
 import { Stage, service } from './stage.ts';
 
@@ -34,10 +35,12 @@ const profiles: Profile[] = [false, true].flatMap((hasCheck) =>
   [0, 1].map((minUp) => ({ hasCheck, minUp, removesDead: true })),
 );
 
+const pausesSeconds = isLongRun ? [5, 100, 1_000] : [100];
+
 test('an overview that skips finished jobs equals one that judges them', { timeout: timeLimit(120_000) }, () => {
   let skipped = 0;
   for (const profile of profiles) {
-    for (const acts of [...lives(5), ...lives(100), ...lives(1_000)]) {
+    for (const acts of pausesSeconds.flatMap((pauseSeconds) => [...lives(pauseSeconds)])) {
       const stage = new Stage();
       const { rosters } = stage.state;
       const all = () => rosters.unsettledServices();

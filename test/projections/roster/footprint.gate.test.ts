@@ -5,6 +5,7 @@ import { slice } from '../../../src/shared/base/slices.ts';
 import type { Metadata } from '../../../src/shared/model/records.ts';
 import { heapUsed } from '../../garbage.ts';
 import { entry, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
 
 /** This machine remembers no tombstones and no requests, so only its rosters grow. */
 function newMachine(): MachineDriver {
@@ -22,36 +23,41 @@ function comeAndGo(machine: MachineDriver, name: string, id: string, metadata: M
 
 const long = (n: number, filler: string) => `${n}`.padEnd(2_000, filler);
 
-test.each<[string, (n: number) => [string, Metadata, string, string?]]>([
-  ['ordinary jobs', (n) => [`job-${n}`, {}, `http://10.0.0.1:${n + 1}`]],
+const departures: readonly [string, (n: number) => [string, Metadata, string, string?]][] = [
   ['crashes of one service', (n) => ['web', {}, `http://10.0.0.1:${n + 1}`, 'exit code 7']],
   ['long names of nodes', (n) => [`job-${n}`, { manifest_node: long(n, 'ж') }, 'http://a:1', 'exit code 7']],
+  ['ordinary jobs', (n) => [`job-${n}`, {}, `http://10.0.0.1:${n + 1}`]],
   ['owners that end in blanks', (n) => [`job-${n}`, { manifest_owner_node: long(n, ' ') }, 'http://a-long-host:1']],
   ['long addresses', (n) => [`job-${n}`, {}, `http://host-number-${n}.example:80/${long(n, 'x').repeat(4)}`]],
-])('the estimate covers the heap of %s, even after a start', (title, argumentsOf) => {
-  const machine = newMachine();
-  const run = (from: number, until: number) => {
-    for (let n = from; n < until; n++) {
-      const [name, metadata, url, reason] = argumentsOf(n);
-      comeAndGo(machine, name, `instance-${n}`, metadata, url, reason);
+];
+
+test.each(isLongRun ? departures : departures.slice(0, 2))(
+  'the estimate covers the heap of %s, even after a start',
+  (title, argumentsOf) => {
+    const machine = newMachine();
+    const run = (from: number, until: number) => {
+      for (let n = from; n < until; n++) {
+        const [name, metadata, url, reason] = argumentsOf(n);
+        comeAndGo(machine, name, `instance-${n}`, metadata, url, reason);
+      }
+    };
+    if (title.includes('one service')) {
+      // Without vacancies that stay open, each instance would take the place of the last one.
+      for (let n = 0; n < 4_000; n++) machine.register('web', `instance-${n}`);
+      for (let n = 0; n < 4_000; n++)
+        machine.apply({ type: 'deregister', name: 'web', id: `instance-${n}`, leaseId: null, reason: 'exit code 7' });
+    } else run(0, 4_000);
+    const estimate = machine.state.rememberedBytes.rosters;
+    expect(estimate).toBeLessThan(maxDepartedBytes);
+    const states = [machine.state, throughSnapshot(machine.state)];
+    Object.assign(machine, { state: undefined });
+    while (states.length > 0) {
+      const before = heapUsed();
+      states.pop();
+      expect(before - heapUsed()).toBeLessThan(estimate);
     }
-  };
-  if (title.includes('one service')) {
-    // Without vacancies that stay open, each instance would take the place of the last one.
-    for (let n = 0; n < 4_000; n++) machine.register('web', `instance-${n}`);
-    for (let n = 0; n < 4_000; n++)
-      machine.apply({ type: 'deregister', name: 'web', id: `instance-${n}`, leaseId: null, reason: 'exit code 7' });
-  } else run(0, 4_000);
-  const estimate = machine.state.rememberedBytes.rosters;
-  expect(estimate).toBeLessThan(maxDepartedBytes);
-  const states = [machine.state, throughSnapshot(machine.state)];
-  Object.assign(machine, { state: undefined });
-  while (states.length > 0) {
-    const before = heapUsed();
-    states.pop();
-    expect(before - heapUsed()).toBeLessThan(estimate);
-  }
-});
+  },
+);
 
 test('ever new services stay within the limit, and the oldest are forgotten in slices', () => {
   const machine = newMachine();

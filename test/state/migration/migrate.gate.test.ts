@@ -13,6 +13,7 @@ import type { ProjectedState } from '../../../src/projections/roster/projected-s
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { type MigratingMember, migrate } from '../../../src/state/migration/migrate.ts';
 import { hashOf } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
 import { unpackOldData } from './old-data.ts';
 
 const logger = pino({ level: 'silent' });
@@ -107,7 +108,7 @@ it('loses nothing if the process is killed at any step', async () => {
   vi.restoreAllMocks();
   const hash = hashOf(await migrated(at('node-1')));
   expect(copies.length).toBeGreaterThan(20);
-  for (const copy of copies) {
+  for (const copy of copies.filter((_, step) => isLongRun || step % 3 === 0)) {
     // The old release either has all its files, or does not start.
     if (fs.existsSync(join(copy, 'CURRENT'))) expect(oldFilesIn(copy)).toMatchObject(before);
     else expect(fs.readdirSync(copy)).toContain('migrated.ldb');

@@ -157,7 +157,7 @@ async function checkRecords(name: string): Promise<void> {
   expect((await apply(text)).out).toMatch(/^(unchanged \S+\n)+$/);
 }
 
-const seeds = Array.from({ length: isLongRun ? 600 : 18 }, (_, at) => at + 1);
+const seeds = Array.from({ length: isLongRun ? 600 : 6 }, (_, at) => at + 1);
 
 test.each(seeds)('seed %d: apply takes nothing from another owner, and drops nothing silently', async (seed) => {
   const [random, name] = [new SeededRandom(seed), `db${seed}`];

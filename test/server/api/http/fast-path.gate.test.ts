@@ -12,6 +12,7 @@ import { recognize } from '../../../../src/server/api/http/fast-path/recognize.t
 import { RouteTable } from '../../../../src/server/api/http/route.ts';
 import { writeRoutes } from '../../../../src/server/api/rest/writes.ts';
 import { processScheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
+import { isLongRun } from '../../../long-run.ts';
 import { registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { send } from '../http.ts';
 import { startInside, type TestServerSettings } from '../servers.ts';
@@ -209,7 +210,7 @@ test('whatever the fast path recognises among mutated requests, Node reads in th
   const pieces = ['\r', '\n', '\r\n', ' ', '\t', ':', '0', '1', '\0', '\xa0', ',', '/', '?', '%', 'a', ''];
   let compared = 0;
   for (const original of originals.filter(({ length }) => length < 200)) {
-    for (let at = 0; at < original.length; at++) {
+    for (let at = 0; at < original.length; at += isLongRun ? 1 : 3) {
       for (const text of pieces.flatMap((piece) => [0, 1].map((cut) => spliced(original, at, cut, piece)))) {
         const packet = Buffer.from(text, 'latin1');
         const head = recognize(packet, table);
