@@ -69,6 +69,7 @@ export class SimulatedAgent {
       node: () => node,
       instanceOf: (key) => this.#instances.get(key) ?? null,
       hasAddress: () => true,
+      lacksOnlyResults: () => false,
       tokenFor: noToken,
       onChange: () => {},
     });

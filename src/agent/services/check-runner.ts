@@ -97,6 +97,12 @@ export class CheckRunner {
     return (isSame && running.result) || { status: check.initialStatus, output: '' };
   }
 
+  /** Whether some of these checks are critical, and all of those only because they have `noCurrentResult`. */
+  lackOnlyResults(checks: readonly OwnedCheck[]): boolean {
+    const critical = checks.map((check) => this.resultOf(check)).filter(({ status }) => status === 'critical');
+    return critical.length > 0 && critical.every(({ output }) => output === noCurrentResult.output);
+  }
+
   /** Sets the result of a TTL check, and begins its TTL again. */
   report(id: string, result: CheckOutcome): void {
     const running = this.#running.get(id);

@@ -76,22 +76,66 @@ test('an agent registers nothing before its machine has an address', async () =>
   expect(await nodeOf(host)).toMatchObject({ Node: { Address: '10.0.0.52' }, Services: { web: {} } });
 });
 
-test.each([
-  [5, 'passing'],
-  [25, 'critical'],
-])('after a stop of %i s, old results are %s, and a TTL that has not expired passes', async (seconds, status) => {
-  const probed = { TCP: `127.0.0.1:${member.restPort}`, Interval: '5s', Status: 'passing' };
-  const others = [inFile({ Name: 'pg', Check: probed }), inFile({ Name: 'worker', Check: { TTL: '10s' } })];
-  const host = await started({ services: [inFile(web), ...others] });
-  await host.put('check/pass/service:worker');
+async function restartAfter(host: TestHost, seconds: number): Promise<void> {
   await host.services.stop();
   const stoppedAt = new Date(Date.now() - seconds * 1_000);
   utimesSync(fileOf(host), stoppedAt, stoppedAt);
+  host.sent.length = 0;
   await host.start();
-  const expected = { 'service:pg': status, 'service:worker': status, 'service:web': 'passing' };
-  expect(await host.statuses()).toMatchObject(expected);
-  await host.restart();
-  expect(await host.statuses()).toMatchObject(expected);
+}
+
+/** Starts a host whose service `pg` has these checks, which have passed. */
+async function withPassedProbes(...Checks: object[]): Promise<TestHost> {
+  const host = new TestHost(member, { services: [inFile(web), inFile({ Name: 'pg', Checks })] });
+  host.probe = async () => ({ status: 'passing', output: 'connected' });
+  await host.start();
+  await host.pass(1);
+  return host;
+}
+
+const probed = { CheckID: 'port', TCP: '127.0.0.1:5432', Interval: '5s', Status: 'passing' };
+
+test.each([
+  [5, 'passing', ['manifest-agent', 'pg', 'web', 'worker']],
+  [25, 'critical', ['manifest-agent', 'web']],
+])(
+  'after a stop of %i s, old results are %s, and a TTL that has not expired passes',
+  async (seconds, status, names) => {
+    const others = [inFile({ Name: 'pg', Check: probed }), inFile({ Name: 'worker', Check: { TTL: '20s' } })];
+    const host = new TestHost(member, { services: [inFile(web), ...others] });
+    host.probe = async () => null;
+    await host.start();
+    await host.put('check/pass/service:worker');
+    const expected = { port: status, 'service:worker': status, 'service:web': 'passing' };
+    for (const restart of [() => restartAfter(host, seconds), () => host.restart()]) {
+      await restart();
+      expect(await renewed(host)).toEqual(names);
+      await host.pass(12);
+      expect(await host.statuses()).toMatchObject(expected);
+    }
+  },
+);
+
+test.each(['passing', 'critical'] as const)(
+  'after a long stop, the members hear of a check only that its new result is %s',
+  async (status) => {
+    const host = await withPassedProbes(probed);
+    host.probe = async () => ({ status, output: 'new' });
+    await restartAfter(host, 25);
+    await host.pass(0.5);
+    const sent = host.sent.flatMap(({ path, body }) => (path === hostedPath ? Object(body).checks : []));
+    expect(sent.filter(({ id }) => id === 'port')).toMatchObject([{ status, output: 'new' }]);
+    expect(await host.statuses()).toMatchObject({ port: status });
+    expect(await renewed(host)).toContain('pg');
+  },
+);
+
+test('after a long stop, a failed check does not wait for the result of another check', async () => {
+  const host = await withPassedProbes(probed, { ...probed, CheckID: 'slow' });
+  host.probe = async ({ id }) => (id === 'slow' ? null : { status: 'critical', output: 'refused' });
+  await restartAfter(host, 25);
+  await host.pass(0.5);
+  expect(await host.statuses()).toMatchObject({ port: 'critical' });
 });
 
 test.each(['check/fail/service:web', 'service/maintenance/web?enable=true', 'service/deregister/web'])(

@@ -20,6 +20,14 @@ export const agentMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A host agent reports a missing result as a failure before it has probed',
+    file: 'src/agent/services/registrar.ts',
+    search: 'if (waitMs > 0)',
+    replacement: 'if (false)',
+    caughtBy: [{ test: 'test/agent/services/vouching.gate.test.ts', named: 'only that its new result' }],
+  },
+  {
+    problem: null,
     title: 'A host agent vouches for results from before a cut',
     file: 'src/agent/services/registrar.ts',
     search: '!slot.isOutdated(this.#host.instanceOf(slot.key))',
