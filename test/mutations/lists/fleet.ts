@@ -216,6 +216,14 @@ export const fleetMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The status keeps the output of a removed instance whose id has registered again',
+    file: 'src/projections/views/verdict/failure.ts',
+    search: 'vacancy?.failure && !isOutdated',
+    replacement: 'vacancy?.failure',
+    caughtBy: [{ test: 'test/projections/views/verdict/serving.gate.test.ts', named: 'output of a removed instance' }],
+  },
+  {
+    problem: null,
     title: 'A restart takes failures that have grown for those from before it',
     file: 'src/projections/views/verdict/call-past.ts',
     search: 'if (hasGrown(earlier, latest)) break;',

@@ -21,7 +21,10 @@ export function failureOf(
   const vacancy = shortage.failures.at(-1) ?? shortage.alarming.at(-1);
   const id = vacancy?.of.id ?? leadingNames(shortage.spare, 1)[0] ?? '';
   const instance = listed?.find(id);
-  if (vacancy?.failure) return withRefusal(vacancy.failure, removalOf(vacancy.of, history)?.instance, refusals);
+  // The output of a removed instance's check says nothing about the next registration of its id.
+  const isOutdated = instance && vacancy?.failure?.kind === 'check';
+  if (vacancy?.failure && !isOutdated)
+    return withRefusal(vacancy.failure, removalOf(vacancy.of, history)?.instance, refusals);
   if (instance && standingOf(instance).hasFailed) return withRefusal(failureOfInstance(instance), instance, refusals);
   return vacancy && absenceOf(vacancy);
 }

@@ -54,6 +54,28 @@ test.each(['crashed', 'unhealthy'])('a %s instance is replaced only by one that 
   expect(verdictOf().state).toBe('up');
 });
 
+test('the output of a removed instance is stated only until its id has registered again', () => {
+  launch('ab', 'passing');
+  world.report('shop/b', 'critical', 'HTTP 404');
+  world.wait(61, 'shop/b');
+  const { leaseId = 0, checks } = world.state.catalog.find('shop', 'b') ?? {};
+  const report = { leaseId, position: 0, revision: checks?.[0]?.revision ?? 0, output: 'HTTP 404' };
+  world.apply({ type: 'report-checks', reports: [{ ...report, status: 'critical', removes: true }] });
+  expect(world.state.catalog.find('shop', 'b')).toBeFalsy();
+  expect(status()).toContain('b failed a check (HTTP 404)');
+  world.start('shop/b', { hasCheck: true, host: 'host-b' });
+  expect(status()).toMatch(/partly down.* b has not become ready/);
+  world.report('shop/b', 'critical', 'connection refused');
+  expect(status()).toContain('b failed a check (connection refused)');
+});
+
+test('a crash stays the stated failure while the next process of that id starts', () => {
+  launch('ab', 'passing');
+  world.crash('shop/b');
+  launch('b', 'critical');
+  expect(status()).toContain('b crashed (exit code 7)');
+});
+
 test('an abandoned restart needs attention, and the drain of an operator does not', () => {
   launch('abc', 'passing');
   world.drain('shop/a');
