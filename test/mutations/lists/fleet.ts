@@ -224,6 +224,14 @@ export const fleetMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A new registration counts as a restart after a failure that the history has lost',
+    file: 'src/projections/views/facts/instances.ts',
+    search: 'events.some((each) => each.atMs === atMs && each.instance.registration.id === id)',
+    replacement: 'true',
+    caughtBy: [{ test: 'test/projections/views/why/roster.gate.test.ts', named: 'is no restart if the history' }],
+  },
+  {
+    problem: null,
     title: 'A restart takes failures that have grown for those from before it',
     file: 'src/projections/views/verdict/call-past.ts',
     search: 'if (hasGrown(earlier, latest)) break;',

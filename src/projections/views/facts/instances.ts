@@ -171,7 +171,9 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const all = roster?.failureSeries.filter(({ environment }) => covers(environment)) ?? [];
   const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
   const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
+  // A failure whose event is missing can have been a network cut, after which the same process has registered again.
   const hasRestarted = (id: string, atMs: number): boolean =>
+    events.some((each) => each.atMs === atMs && each.instance.registration.id === id) &&
     starts.some((each) => each.instance.registration.id === id && each.atMs >= atMs);
   const unstated = all.flatMap((series) =>
     series.failures.flatMap((each) => (statedMs.has(each.atMs) ? [] : { ...each, isOfLoop: isFlapping(series) })),

@@ -134,3 +134,14 @@ test('counts the processes that ended without a word, because the next one took 
   }
   expect(await summaryOf()).toContain('Instances a, b and c restarted 6 times in the last 15 minutes.');
 });
+
+test('a new registration is no restart if the history has lost the failure before it', async () => {
+  stage.wait(40, 'web/a');
+  stage.lapse('web/a');
+  stage.wait(40);
+  stage.lapse('web/a', 'removed');
+  stage.history.reset(stage.state.position);
+  stage.wait(5);
+  stage.start('web/a');
+  expect(await summaryOf()).not.toContain('restarted');
+});
