@@ -29,6 +29,10 @@ export interface Counts {
 
 export const hasFailed = ({ failure }: Attempt): boolean => failure !== undefined;
 
+/** A process that ends loses the attempts since its last report, and those that are still in progress. */
+const mayBeUnreported = ({ witness, atMs }: Attempt): boolean =>
+  witness.endsMs.some((endMs) => atMs - edgeMs <= endMs && endMs <= atMs + reportEveryMs);
+
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
 
 /** The attempts of some callers at some places. */
@@ -74,12 +78,12 @@ export class SeenCalls {
     return { failed: limitsOf('failed'), worked: limitsOf('worked') };
   }
 
-  /** Returns since when every attempt has failed without a gap, or infinity if the latest one has not. */
+  /** Returns since when every attempt has failed, without a gap in what could be reported, or infinity if the latest has not. */
   allFailSinceMs(): number {
     let sinceMs = Infinity;
     for (const attempt of this.#attempts.toReversed()) {
       if (!hasFailed(attempt) || Math.min(sinceMs, this.#truth.nowMs) - attempt.atMs > gapMs) break;
-      sinceMs = attempt.atMs;
+      if (!mayBeUnreported(attempt)) sinceMs = attempt.atMs;
     }
     return sinceMs;
   }

@@ -89,6 +89,8 @@ export interface Witness {
   readonly cuts: readonly Period[];
   /** When its process began. It is infinite while none runs. */
   readonly sinceMs: number;
+  /** When each of its processes has ended. */
+  readonly endsMs: number[];
 }
 
 export interface Program {

@@ -10,7 +10,13 @@ const callEveryMs = 1_000;
 
 /** Runs a program that calls every service by name while its host is on. The real reporter tells the members of failures. */
 export function startWitness(fleet: Fleet, machine: Machine, judgesCalls: boolean): void {
-  const witness = { name: `shop-${machine.name}`, host: machine.name, cuts: machine.cuts, sinceMs: Infinity };
+  const witness = {
+    name: `shop-${machine.name}`,
+    host: machine.name,
+    cuts: machine.cuts,
+    sinceMs: Infinity,
+    endsMs: [] as number[],
+  };
   fleet.truth.witnesses.push(witness);
   const start = (): SimulatedProcess => {
     const { process, client } = machine.spawn();
@@ -18,6 +24,7 @@ export function startWitness(fleet: Fleet, machine: Machine, judgesCalls: boolea
     witness.sinceMs = fleet.truth.nowMs;
     process.whenDead(() => {
       witness.sinceMs = Infinity;
+      witness.endsMs.push(fleet.truth.nowMs);
     });
     for (const service of fleet.day.services) {
       const view = client.follow({ services: [service.name], environment: service.environment });
@@ -44,10 +51,11 @@ export function startCalls(fleet: Fleet, unit: Unit, { process, client }: Client
   const { name, calls, callEveryMs: everyMs } = place.service;
   const service = day.services.find(({ label }) => label === calls);
   if (!service) return;
-  const witness = { name, place, host: machine.name, cuts: machine.cuts, sinceMs: truth.nowMs };
+  const witness = { name, place, host: machine.name, cuts: machine.cuts, sinceMs: truth.nowMs, endsMs: [] as number[] };
   truth.witnesses.push(witness);
   process.whenDead(() => {
     witness.sinceMs = Infinity;
+    witness.endsMs.push(truth.nowMs);
   });
   const view = client.follow({ services: [service.name], environment: service.environment });
   const caller = new CallerByName(fleet, { service, machine }, view, {
