@@ -167,6 +167,8 @@ function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, ha
  */
 function dropDeadWorker(roster: Roster, { seen, heartbeatMs, isWorker }: Absence): boolean {
   if (!isWorker || heartbeatMs === undefined || seen.fate !== 'unhealthy') return false;
+  // A worker that has never served has left no surplus behind. Its first check often fails before its first heartbeat.
+  if ((roster.vacancies.get(seen.id) ?? roster.starters.get(seen.id))?.of.fate === 'starting') return false;
   const vacancy = roster.vacancies.own(seen);
   // A worker that has sent heartbeats since the restart began is a new one, whose checks fail.
   if (!vacancy?.of.drain || (vacancy.of.drain !== 'other' && heartbeatMs > vacancy.of.atMs)) return false;

@@ -84,6 +84,14 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A roster takes a new worker whose first check fails for a killed one',
+    file: 'src/projections/roster/next.ts',
+    search: "?.of.fate === 'starting') return false;",
+    replacement: "?.of.fate === 'expected') return false;",
+    caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
+  },
+  {
+    problem: null,
     title: 'A roster forgets the minimum with the last instance',
     file: 'src/projections/roster/next.ts',
     search: 'keepAsLast(roster, input.seen);',

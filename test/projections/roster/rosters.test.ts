@@ -17,6 +17,10 @@ function run(ids: string, metadata: Metadata = {}) {
   stage.wait(day);
 }
 
+function startWorkers(ids: string, host: string) {
+  for (const id of ids) stage.start(`web/${id}`, { host, manifest_server: 'primary' });
+}
+
 function stop(ids: string) {
   for (const id of ids) stage.stop(`web/${id}`, 'stopped by SIGTERM');
 }
@@ -220,12 +224,31 @@ test('a peer behind a load balancer raises the alarm if it falls silent after th
 });
 
 test('a safe restart awaits no killed worker that it has drained beside its successor', () => {
-  const startWorker = (id: string) => stage.start(`web/${id}`, { host: 'host-a', manifest_server: 'primary' });
-  for (const id of 'ab') startWorker(id);
+  startWorkers('ab', 'host-a');
   run('x');
-  startWorker('c');
+  startWorkers('c', 'host-a');
   stage.wait(2, 'web/b');
   stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true });
   stage.lapse('web/b');
   expect(stage.verdict()).toMatchObject({ served_before: 3, vacancies: [{ fate: 'drained', count: 2 }] });
+});
+
+test('a worker whose first check fails during a safe restart is not taken for a killed one', () => {
+  const pace = { interval: 10, timeout: 2 };
+  const checks = [
+    { id: 'http', type: 'http', target: 'http://host-a', ...pace },
+    { id: 'ttl', type: 'ttl', target: '', ...pace },
+  ] as const;
+  const interfaces = { REST: 'http://host-a:80' };
+  startWorkers('ab', 'host-a');
+  run('x');
+  stage.start('web/y');
+  stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true, run: { id: 'run' } });
+  stop('ab');
+  for (const id of 'cd') {
+    const worker = { ...registration('web', id, { manifest_server: 'next' }), interfaces, checks };
+    stage.apply({ type: 'register', registration: worker, validateDependencies: false });
+    stage.report(`web/${id}`, 'critical');
+  }
+  expect(stage.verdict()).toMatchObject({ starting: 2, vacancies: [{ kind: 'awaited', count: 2 }] });
 });
