@@ -157,7 +157,9 @@ function takeSurplusFromDrain(roster: Roster, { seen, heartbeatMs }: Absence, ha
   if (drained?.fate !== 'drained' || heartbeatMs > drained.atMs) return false;
   const isSuccessorDrained = [roster.notes, roster.vacancies].some((each) => each.own(seen)?.of.fate === 'drained');
   if (!isSuccessorDrained && !hasTwin(roster, seen)) return false;
-  giveVacancy(roster, drained);
+  // The later drains are left for the processes that have died later.
+  const first = roster.notes.oldest(({ of }) => of.fate === 'drained' && heartbeatMs <= of.atMs);
+  giveVacancy(roster, first?.of ?? drained);
   return true;
 }
 

@@ -52,6 +52,12 @@ export class Places<Item extends { readonly of: Occupant }> {
     return this.get(id) ?? (site === undefined ? undefined : this.newest(site));
   }
 
+  /** Returns the oldest item that fits. Unlike the other searches, this one reads all items before it. */
+  oldest(fits: (item: Item) => boolean): Item | undefined {
+    for (const { item } of this.#byId?.values() ?? []) if (fits(item as Item)) return item;
+    return undefined;
+  }
+
   newest(site?: string): Item | undefined {
     if (!this.#byId) return undefined;
     if (!this.#lists) {

@@ -92,6 +92,14 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A roster gives the vacancy of a dead id to the latest drain',
+    file: 'src/projections/roster/next.ts',
+    search: 'first?.of ?? drained',
+    replacement: 'drained',
+    caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
+  },
+  {
+    problem: null,
     title: 'A roster forgets the minimum with the last instance',
     file: 'src/projections/roster/next.ts',
     search: 'keepAsLast(roster, input.seen);',

@@ -252,3 +252,17 @@ test('a worker whose first check fails during a safe restart is not taken for a 
   }
   expect(stage.verdict()).toMatchObject({ starting: 2, vacancies: [{ kind: 'awaited', count: 2 }] });
 });
+
+test('two dead ids at one address raise no alarm if the second one was drained after a peer', () => {
+  run('ab');
+  stage.start('web/c', { host: 'host-a' });
+  stage.wait(2, 'web/a');
+  stage.drain('web/b');
+  stage.wait(2, 'web/a');
+  stage.start('web/d', { host: 'host-a' });
+  stage.drain('web/c');
+  stage.lapse('web/a');
+  stage.drain('web/c', false);
+  stage.lapse('web/c');
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ instance: 'b' }] });
+});
