@@ -11,12 +11,10 @@ import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './crash-
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type Vacancy } from './roster.ts';
+import { togetherMs } from './serving-sites.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
 export const maxExpectedPlaces = 1_000;
-
-/** Instances that begin to serve this soon after the first one have started with it, and count at once. */
-const togetherMs = 5_000;
 
 export type Input = { readonly atMs: number } & (
   | ({
@@ -27,6 +25,8 @@ export type Input = { readonly atMs: number } & (
       readonly isAlive: boolean;
       /** It is false below `serversLevel`. */
       readonly notesDrains?: boolean;
+      /** Whether it is one of the workers of a server. It is false below `serversLevel`. */
+      readonly isWorker?: boolean;
     } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
   | {
@@ -51,8 +51,11 @@ export type Input = { readonly atMs: number } & (
 
 type Absence = Extract<Input, { type: 'absence' }>;
 
-/** Returns whether an instance with another id seems to serve at the same site. */
-export type HasTwin = (roster: Roster, occupant: Occupant) => boolean;
+/**
+ * Returns whether an instance with another id seems to serve at the same site.
+ * @param startedMs is given if the instances that have registered together with this time are no twins
+ */
+export type HasTwin = (roster: Roster, occupant: Occupant, startedMs?: number) => boolean;
 
 /**
  * @param isRefined false below `refinedRostersLevel`, where the rosters must equal those of 0.5.0
@@ -111,7 +114,8 @@ function arrive(
   roster.starters.delete(id);
   if (roster.failureSeries.some((series) => isEndedBy(series, arrival)))
     roster.failureSeries = roster.failureSeries.filter((series) => !isEndedBy(series, arrival)); // Rule 7.
-  const vacancy = placeFor(roster, arrival, hasTwin);
+  // The workers that have started together with this one are not its dead predecessors.
+  const vacancy = placeFor(roster, arrival, hasTwin, arrival.isWorker ? arrival.registeredAtMs : undefined);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note && (note.of.fate !== 'drained' || note.of.id === id)) roster.notes.delete(note.of.id);
   // Rule 2: a dead id that passes its probe again has taken the place of its drained successor.
@@ -127,10 +131,12 @@ function arrive(
 }
 
 /** Rule 5. The order is fixed: the own id, the own site, and then the newest vacancy. */
-function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy | undefined {
+function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin, startedMs?: number): Vacancy | undefined {
   if (roster.vacancies.size === 0) return undefined;
   // An instance that still seems to serve at this site has probably died, and will leave its own place soon.
-  return roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant) ? undefined : roster.vacancies.newest());
+  return (
+    roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant, startedMs) ? undefined : roster.vacancies.newest())
+  );
 }
 
 /** Rule 2: the instance uses up a surplus, or else opens a vacancy. */

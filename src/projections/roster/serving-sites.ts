@@ -8,12 +8,20 @@ import type { Occupant } from './places.ts';
 /** A scan costs about a tenth as much as the index, which parses every address. So a rollout gets the index soon. */
 const maxScans = 8;
 
+/** Instances that start this close to each other have started together. */
+export const togetherMs = 5_000;
+
+interface Serving {
+  readonly site: string;
+  readonly registeredAtMs: number;
+}
+
 /** Says at which sites the instances of one service serve. It exists only while new instances look for vacancies. */
 export class ServingSites {
   readonly #listed: () => Iterable<InstanceHeader>;
   /** The index is `null` until more than `maxScans` questions were asked. */
-  #siteOfId: Map<string, string> | null = null;
-  readonly #counts = new Map<string, number>();
+  #byId: Map<string, Serving> | null = null;
+  readonly #bySite = new Map<string, Serving[]>();
   #scans = 0;
 
   /** @param listed returns the current instances of the service */
@@ -21,46 +29,50 @@ export class ServingSites {
     this.#listed = listed;
   }
 
-  hasOtherThan({ id, site = '' }: Occupant): boolean {
-    if (this.#scans++ < maxScans) return this.#scan(id, site);
-    const siteOfId = this.#siteOfId ?? this.#buildIndex();
-    return (this.#counts.get(site) ?? 0) > Number(siteOfId.get(id) === site);
+  /** @param startedMs is given if the instances that have registered together with this time do not count */
+  hasOtherThan({ id, site = '' }: Occupant, startedMs = Number.POSITIVE_INFINITY): boolean {
+    const counts = ({ registeredAtMs }: Pick<Serving, 'registeredAtMs'>): boolean =>
+      Math.abs(startedMs - registeredAtMs) >= togetherMs;
+    if (this.#scans++ < maxScans) return this.#scan(id, site, counts);
+    const own = (this.#byId ?? this.#buildIndex()).get(id);
+    return this.#bySite.get(site)?.some((each) => each !== own && counts(each)) ?? false;
   }
 
   /** Parses only the addresses that contain the host of the site. */
-  #scan(id: string, site: string): boolean {
+  #scan(id: string, site: string, counts: (instance: InstanceHeader) => boolean): boolean {
     // A site that was replaced by its hash shows no host, and its empty pattern matches each address.
     const host = new RegExp(hostOfSite(site)?.replaceAll('.', '\\.') ?? '', 'iu');
     for (const instance of this.#listed()) {
       const { registration } = instance;
       if (registration.id === id || registration.mayHaveAddressWith?.(host) === false) continue;
-      if (isServing(instance) && shortSite(siteOfHeader(instance)) === site) return true;
+      if (isServing(instance) && counts(instance) && shortSite(siteOfHeader(instance)) === site) return true;
     }
     return false;
   }
 
-  #buildIndex(): ReadonlyMap<string, string> {
-    this.#siteOfId = new Map();
+  #buildIndex(): ReadonlyMap<string, Serving> {
+    this.#byId = new Map();
     for (const instance of this.#listed())
-      if (isServing(instance)) this.set(instance.registration.id, shortSite(siteOfHeader(instance)));
-    return this.#siteOfId;
+      if (isServing(instance)) this.set(instance, shortSite(siteOfHeader(instance)));
+    return this.#byId;
   }
 
   /** @param site is `undefined` if the instance does not serve, or has no address */
-  set(id: string, site: string | undefined): void {
-    if (!this.#siteOfId) return;
-    const earlier = this.#siteOfId.get(id);
-    if (earlier !== undefined) this.#count(earlier, -1);
-    this.#siteOfId.delete(id);
+  set({ registration: { id }, registeredAtMs }: InstanceHeader, site: string | undefined): void {
+    if (!this.#byId) return;
+    const earlier = this.#byId.get(id);
+    if (earlier) this.#remove(earlier);
+    this.#byId.delete(id);
     if (site === undefined) return;
-    this.#siteOfId.set(id, site);
-    this.#count(site, 1);
+    const serving = { site, registeredAtMs };
+    this.#byId.set(id, serving);
+    if (!this.#bySite.get(site)?.push(serving)) this.#bySite.set(site, [serving]);
   }
 
-  #count(site: string, change: number): void {
-    const count = (this.#counts.get(site) ?? 0) + change;
-    if (count > 0) this.#counts.set(site, count);
-    else this.#counts.delete(site);
+  #remove(serving: Serving): void {
+    const atSite = this.#bySite.get(serving.site) ?? [];
+    atSite.splice(atSite.indexOf(serving), 1);
+    if (atSite.length === 0) this.#bySite.delete(serving.site);
   }
 }
 

@@ -100,6 +100,14 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A roster takes the workers of a new server for dead ids of each other',
+    file: 'src/projections/roster/next.ts',
+    search: 'arrival.isWorker ? arrival.registeredAtMs : undefined',
+    replacement: 'undefined',
+    caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
+  },
+  {
+    problem: null,
     title: 'A roster forgets the minimum with the last instance',
     file: 'src/projections/roster/next.ts',
     search: 'keepAsLast(roster, input.seen);',

@@ -266,3 +266,23 @@ test('two dead ids at one address raise no alarm if the second one was drained a
   stage.lapse('web/c');
   expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ instance: 'b' }] });
 });
+
+test.each([
+  [14, { state: 'up', serving: 13, failed: 0 }],
+  [13, { state: 'degraded', serving: 13, failed: 11 }],
+])('at level %i, a server that replaces a lost one on another host gives %o', (level, verdict) => {
+  stage = new Stage({}, undefined, level);
+  startWorkers('abcdefghijkl', 'lost');
+  run('x');
+  for (const id of 'abcdefghijkl') stage.crash(`web/${id}`);
+  startWorkers('ABCDEFGHIJKL', 'new');
+  expect(stage.verdict()).toMatchObject(verdict);
+});
+
+test('the successor of a killed worker does not repair another instance', () => {
+  startWorkers('ab', 'host-a');
+  run('x');
+  stage.crash('web/x');
+  startWorkers('c', 'host-a');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'x' } });
+});
