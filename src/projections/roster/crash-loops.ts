@@ -33,6 +33,11 @@ export function withFailure(all: readonly Series[], seen: InstanceObservation): 
   ];
 }
 
+/** Returns whether an instance has run beside the failures of all series, so that its own failure would continue none. */
+export function isBystander(all: readonly Series[], { id, registeredAtMs }: InstanceObservation): boolean {
+  return all.every(({ failures, lastSignMs }) => failures.at(-1)?.id !== id && registeredAtMs < lastSignMs);
+}
+
 /** A process with another version ends a series, as in a rollback. A peer that only returns from a drain does not. */
 export function isEndedBy(series: Series, started: { id?: string; version: string; registeredAtMs: number }): boolean {
   if (started.version === series.version) return false;

@@ -7,7 +7,7 @@
  */
 
 import type { VacancyKind } from '../../shared/model/verdict.ts';
-import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './crash-loops.ts';
+import { flappingMs, isBystander, isEndedBy, withFailure, withRecentFailures } from './crash-loops.ts';
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type Vacancy } from './roster.ts';
@@ -37,11 +37,20 @@ export type Input = { readonly atMs: number } & (
       readonly heartbeatMs?: number | undefined;
       /** Whether it is one of the workers of a server, which all drain together. */
       readonly isWorker?: boolean | undefined;
+      /** It is false below `serversLevel`. */
+      readonly marksBystanders?: boolean;
     }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
   | { readonly type: 'eviction'; readonly seen: InstanceObservation }
-  /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
-  | { readonly type: 'renewal'; readonly version: string; readonly ended: InstanceObservation | undefined }
+  /** A serving instance has registered again. */
+  | {
+      readonly type: 'renewal';
+      readonly version: string;
+      /** Its former process, if that has ended without a word. */
+      readonly ended: InstanceObservation | undefined;
+      /** It is absent below `serversLevel`, where the new version of any instance ends a series. */
+      readonly renewed?: Pick<InstanceObservation, 'id' | 'registeredAtMs'> | undefined;
+    }
   /** The roster learns of a listed instance that does not serve, and whose past is unknown. */
   | { readonly type: 'listed'; readonly seen: InstanceObservation }
   | { readonly type: 'boot'; readonly hosts: readonly string[] }
@@ -79,7 +88,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
       break;
     case 'renewal': // Rule 7.
       roster.failureSeries = roster.failureSeries.filter(
-        (series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }),
+        (series) => !isEndedBy(series, { ...input, registeredAtMs: atMs, ...input.renewed }),
       );
       if (input.ended) countFailure(roster, input.ended);
       break;
@@ -112,7 +121,11 @@ function arrive(
   if (roster.serving++ === 0) roster.servingSinceMs = atMs;
   roster.last = undefined;
   roster.starters.delete(id);
-  if (roster.failureSeries.some((series) => isEndedBy(series, arrival)))
+  // A new version in the place of a bystander has replaced no process of a series.
+  if (
+    roster.failureSeries.some((series) => isEndedBy(series, arrival)) &&
+    !roster.vacancies.own(arrival)?.isOfBystander
+  )
     roster.failureSeries = roster.failureSeries.filter((series) => !isEndedBy(series, arrival)); // Rule 7.
   // The workers that have started together with this one are not its dead predecessors.
   const vacancy = placeFor(roster, arrival, hasTwin, arrival.isWorker ? arrival.registeredAtMs : undefined);
@@ -149,7 +162,9 @@ function leave(roster: Roster, absence: Absence, hasTwin: HasTwin, isRefined: bo
   // An instance in a safe restart returns, and would then be surplus for another ten minutes.
   const keepsSurplus = isRefined && seen.drain && seen.drain !== 'other' && roster.surplus.length <= roster.serving;
   const hadSurplus = !keepsSurplus && (roster.surplus.pop() ?? 0) > seen.atMs;
-  if (!hadSurplus) roster.open(vacancyAfter(undefined, seen));
+  const { failureSeries } = roster;
+  const isOfBystander = absence.marksBystanders && failureSeries.length > 0 && isBystander(failureSeries, seen);
+  if (!hadSurplus) roster.open(vacancyAfter(undefined, seen, isOfBystander));
   else if (isFailure(seen) || (heartbeatMs !== undefined && seen.fate === 'drained')) roster.notes.set({ of: seen });
 }
 
@@ -262,13 +277,19 @@ function update(roster: Roster, vacancy: Vacancy, seen: InstanceObservation): vo
   roster.open(after);
 }
 
-function vacancyAfter(before: Vacancy | undefined, of: InstanceObservation): Vacancy {
+function vacancyAfter(
+  before: Vacancy | undefined,
+  of: InstanceObservation,
+  wasOfBystander: boolean | undefined = before?.isOfBystander,
+): Vacancy {
   const kind = kindAfter(before?.kind, of);
   // Rule 4: an instance gets no further time by becoming ready during its drain, and failing again.
   const stoppedMs = of.drain && (before?.stoppedMs ?? (kind === 'awaited' ? of.atMs : undefined));
   const sinceMs = before?.kind === kind ? before.sinceMs : (kind === 'awaited' && stoppedMs) || of.atMs;
   const failure = kind === 'failure' ? (of.failure ?? before?.failure) : undefined;
-  return { of, kind, sinceMs, stoppedMs, failure, isAdded: kind === 'awaited' ? before?.isAdded : undefined };
+  const isAdded = kind === 'awaited' ? before?.isAdded : undefined;
+  const isOfBystander = (wasOfBystander && kind !== 'failure') || undefined;
+  return { of, kind, sinceMs, stoppedMs, failure, isAdded, isOfBystander };
 }
 
 /** Rule 3 tells a planned vacancy from a failure. A status that is unknown changes nothing. */
@@ -291,7 +312,8 @@ function claim(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin): voi
   if (!place) return;
   starters.delete(of.id);
   roster.close(place);
-  roster.open({ of, kind: 'awaited', sinceMs: seen.atMs, isAdded: place.isAdded });
+  const isOfBystander = place.of.site === of.site ? place.isOfBystander : undefined;
+  roster.open({ of, kind: 'awaited', sinceMs: seen.atMs, isAdded: place.isAdded, isOfBystander });
 }
 
 /** Rule 4: a clean stop shortly before a boot was probably no decision, so its instance is awaited. */

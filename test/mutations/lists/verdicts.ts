@@ -108,6 +108,14 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A roster ends a crash loop when a peer gets a new version',
+    file: 'src/projections/roster/next.ts',
+    search: '!roster.vacancies.own(arrival)?.isOfBystander',
+    replacement: 'true',
+    caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
+  },
+  {
+    problem: null,
     title: 'A roster forgets the minimum with the last instance',
     file: 'src/projections/roster/next.ts',
     search: 'keepAsLast(roster, input.seen);',

@@ -123,6 +123,53 @@ test('a rollback ends a crash loop, and a peer that returns from a drain does no
   expect(stage.verdict().state).toBe('up');
 });
 
+/** The process on `host-a` crashes three times, and runs again. Returns its latest id. */
+function crashLoop(): string {
+  run('ab');
+  for (const [at, id] of ['a', 'a1', 'a2'].entries()) {
+    stage.crash(`web/${id}`);
+    stage.wait(1);
+    stage.start(`web/a${at + 1}`, { host: 'host-a' });
+    stage.wait(30);
+  }
+  return 'a3';
+}
+
+function release(id: string, host: string, hasCheck = false) {
+  stage.start(`web/${id}`, { host, version: '2.0.0', hasCheck });
+  if (hasCheck) stage.report(`web/${id}`, 'passing');
+}
+
+test.each([
+  ['its id', 'b', false, false],
+  ['its id after a stop', 'b', true, false],
+  ['a new id', 'c', true, false],
+  ['a new id and a check', 'c', true, true],
+])('a crash loop outlasts the release of a peer with %s, and ends with its own', (_, id, stopsFirst, hasCheck) => {
+  const looping = crashLoop();
+  if (stopsFirst) stop('b');
+  release(id, 'host-b', hasCheck);
+  expect(stage.verdict().state).toBe('flapping');
+  if (stopsFirst) stage.stop(`web/${looping}`, 'stopped by SIGTERM');
+  release(stopsFirst ? 'd' : looping, 'host-a', hasCheck);
+  expect(stage.verdict().state).toBe('up');
+});
+
+test.each([false, true])('a release on a new host ends a crash loop after a scale-in (check: %s)', (hasCheck) => {
+  crashLoop();
+  stop('b');
+  release('c', 'host-c', hasCheck);
+  expect(stage.verdict().state).toBe('up');
+});
+
+test('at level 13, the release of a peer ends a crash loop, as in 0.6.0', () => {
+  stage = new Stage({}, undefined, 13);
+  crashLoop();
+  stop('b');
+  release('b', 'host-b');
+  expect(stage.verdict().state).toBe('up');
+});
+
 test('a drained instance may be killed', () => {
   run('ab');
   stage.drain('web/a');
