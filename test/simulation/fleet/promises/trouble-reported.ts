@@ -106,7 +106,9 @@ export class TroubleReported {
     // A service that has run for less than an hour, and whose processes have all stopped cleanly, is a finished job.
     // The registry needs a moment to learn that such a job has started again.
     const isStopped = (place: Place) => place.since(truth.nowMs - 2_000, ['stopped']).length > 0;
-    const isFinished = places.every((place) => isStopped(place) || place.firstAnswerMs === Infinity);
+    const isFinished = places.every(
+      (place) => isStopped(place) || this.#isUnannounced(place) || place.firstAnswerMs === Infinity,
+    );
     if (most * 2 >= usual.least || isFinished) return;
     const isCounted = lines.some((each) => /: (\d+ of \d+ instances|its only instance)/.test(each));
     // A drain has a line of its own, for its instance or for its node.
@@ -117,6 +119,14 @@ export class TroubleReported {
       isShown,
       `status omits that at most ${most} of ${usual.least} instances of ${name} serve`,
     );
+  }
+
+  /** Whether the process has stopped cleanly, and its successor registers only when it is ready, which it is not yet. */
+  #isUnannounced(place: Place): boolean {
+    const { health } = this.#service;
+    if (health !== 'heartbeats' || place.installed.at(-1)?.program.isWrapped) return false;
+    const unreadyMs = place.unbrokenSinceMs(['starting', 'broken']);
+    return unreadyMs < Infinity && place.since(unreadyMs, ['stopped']).length > 0;
   }
 
   /** @param alerts the alerts at each look */

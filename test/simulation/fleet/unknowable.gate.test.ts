@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import { timeLimit } from '../../background/time-limit.ts';
+import { live } from './live.ts';
+
+/** Each of these days gives the registry the same events as another day, whose reports are right. */
+const days = {
+  'a release that never registers looks like the end of a job': `
+    service web health=heartbeats on=h1,h2
+    30s deploy web h1,h2 start=never every=0
+    51s end`,
+};
+
+test.each(Object.entries(days))(
+  'the judges accept that %s',
+  async (_, day) => {
+    const story = await live(`fleet members=1 hosts=3${day.replaceAll(/\n +/g, '\n')}`, [4], false);
+    expect(story.breaches, story.text).toEqual([]);
+  },
+  timeLimit(60_000),
+);
