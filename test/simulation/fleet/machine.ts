@@ -30,6 +30,8 @@ export class Machine {
   readonly cuts: Period[] = [];
   /** The periods in which the agent may get no events from the engine. */
   readonly eventGaps: Period[] = [];
+  /** The times of the boots that its agent can report. */
+  readonly bootsMs: number[] = [];
   readonly agent: AgentMachine;
   readonly engine: ContainerEngine;
   address = '';
@@ -83,6 +85,7 @@ export class Machine {
   powerOn(startsContainers = true): void {
     if (this.isOn) return;
     this.isOn = true;
+    if (this.#hasAgent) this.bootsMs.push(this.#fleet.world.nowMs);
     for (const unit of this.units) if (!unit.isForgotten && (startsContainers || !unit.isContainer)) unit.start();
     this.startAgent();
   }

@@ -8,6 +8,12 @@ const days = {
     service web health=heartbeats on=h1,h2
     30s deploy web h1,h2 start=never every=0
     51s end`,
+  'a scale-in before a boot looks like a process that the reboot has lost': `
+    service db health=heartbeats on=h1,h2,h3
+    service web health=agent on=h3
+    30s remove db h1,h3
+    35s power-off h3 for=10
+    61s end`,
 };
 
 test.each(Object.entries(days))(

@@ -7,6 +7,7 @@ import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
 import { type Place, silences } from '../truth.ts';
+import { patienceMs } from '../usual-number.ts';
 
 /** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
 const firingMs = 120_000;
@@ -44,7 +45,8 @@ export class TroubleReported {
   judge(look: number, capacity: Capacity, reports: Reports): void {
     const { problem, verdict, row } = reports;
     const { story, truth } = this.#fleet;
-    const { serving, changing, isWhole } = capacity;
+    const { serving, changing } = capacity;
+    const isWhole = capacity.isWhole && !this.#seemsLostInReboot(capacity);
     const trouble = this.#troubleIn(capacity);
     const reads = `${this.#service.label} reads "${verdict?.state}"`;
     this.#past.set(look, { trouble, isWhole });
@@ -68,6 +70,16 @@ export class TroubleReported {
       const isTrue = count >= least * workers && (workers > 1 || count <= serving.length);
       story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
     }
+  }
+
+  /** A scale-in shortly before a boot looks like a process that the reboot has lost, and may raise the same alarm. */
+  #seemsLostInReboot({ out, serving, usual }: Capacity): boolean {
+    return out.some((place) => {
+      const stoppedMs = place.unbrokenSinceMs(['stopped']);
+      const bootsMs = this.#fleet.machinesOf([place.host]).flatMap((machine) => machine.bootsMs);
+      const isDue = serving.length * 2 < usual.most || stoppedMs + patienceMs < this.#fleet.truth.nowMs;
+      return isDue && bootsMs.some((bootMs) => stoppedMs < bootMs && bootMs < stoppedMs + patienceMs);
+    });
   }
 
   /** The count must show a loss whatever has caused it, and must show no loss of an instance that never was usual. */
