@@ -14,6 +14,11 @@ const days = {
     30s remove db h1,h3
     35s power-off h3 for=10
     61s end`,
+  'a release beside an added instance that keeps crashing looks like its repair': `
+    service web health=heartbeats ids=new on=h1,h2
+    30s deploy web h1 start=23 every=0
+    31s add web h3 lives=3
+    61s end`,
 };
 
 test.each(Object.entries(days))(

@@ -6,7 +6,7 @@ import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
-import { type Place, silences } from '../truth.ts';
+import { lasts, type Period, type Place, silences } from '../truth.ts';
 import { patienceMs } from '../usual-number.ts';
 
 /** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
@@ -184,9 +184,23 @@ export class TroubleReported {
     if (['agent', 'probes', 'pods'].includes(this.#service.health)) return false;
     const gaps = [...outages, ...place.since(0, [...silences, 'engine', 'drain', 'stopped'])];
     const installedMs = place.installed.at(-1)?.atMs ?? 0;
-    const fromMs = Math.max(nowMs - 15 * 60_000, installedMs, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
+    const endsMs = [...gaps, ...this.#seemingRepairsOf(place)].map(({ untilMs }) => untilMs + reconnectMs);
+    const fromMs = Math.max(nowMs - 15 * 60_000, installedMs, ...endsMs);
     const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);
     return crashes.filter((each) => !this.#wasUnseen(place, each.fromMs)).length >= severalCrashes;
+  }
+
+  /**
+   * Returns the finished starts of other versions that can look like the repair of a place. An additional instance looks
+   * like a replacement, so the registry cannot know after a scale-out which process has taken whose place.
+   */
+  #seemingRepairsOf(place: Place): Period[] {
+    const places = this.#fleet.truth.placesOf(this.#service.label);
+    if (places.length <= this.#service.hosts.length) return [];
+    const versionOf = ({ installed }: Place) => installed.at(-1)?.program.version;
+    return places
+      .filter((each) => versionOf(each) !== versionOf(place))
+      .flatMap((each) => each.since(0, ['starting']).filter((start) => !lasts(start)));
   }
 
   /** Whether a container started while its engine lost events, and crashed before its first check. */
