@@ -7,7 +7,8 @@ const days = {
   'a release that never registers looks like the end of a job': `
     service web health=heartbeats on=h1,h2
     30s deploy web h1,h2 start=never every=0
-    51s end`,
+    35s kill web h1 for=5
+    61s end`,
   'a scale-in before a boot looks like a process that the reboot has lost': `
     service db health=heartbeats on=h1,h2,h3
     service web health=agent on=h3

@@ -6,7 +6,7 @@ import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
-import { lasts, type Period, type Place, silences } from '../truth.ts';
+import { deaths, lasts, type Period, type Place, silences } from '../truth.ts';
 import { patienceMs } from '../usual-number.ts';
 
 /** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
@@ -133,12 +133,12 @@ export class TroubleReported {
     );
   }
 
-  /** Whether the process has stopped cleanly, and its successor registers only when it is ready, which it is not yet. */
+  /** Whether the process has stopped cleanly, and no successor has been ready since, so that none has registered. */
   #isUnannounced(place: Place): boolean {
     const { health } = this.#service;
     if (health !== 'heartbeats' || place.installed.at(-1)?.program.isWrapped) return false;
-    const unreadyMs = place.unbrokenSinceMs(['starting', 'broken']);
-    return unreadyMs < Infinity && place.since(unreadyMs, ['stopped']).length > 0;
+    const outMs = place.unbrokenSinceMs(deaths);
+    return place.since(outMs, ['stopped']).some(({ fromMs }) => fromMs === outMs);
   }
 
   /** @param alerts the alerts at each look */
