@@ -97,7 +97,7 @@ export class CheckRunner {
     return (isSame && running.result) || { status: check.initialStatus, output: '' };
   }
 
-  /** Whether some of these checks are critical, and all of those only because they have `noCurrentResult`. */
+  /** Returns whether some of these checks are critical, and all of those only because they have `noCurrentResult`. */
   lackOnlyResults(checks: readonly OwnedCheck[]): boolean {
     const critical = checks.map((check) => this.resultOf(check)).filter(({ status }) => status === 'critical');
     return critical.length > 0 && critical.every(({ output }) => output === noCurrentResult.output);

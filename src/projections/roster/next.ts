@@ -25,7 +25,7 @@ export type Input = { readonly atMs: number } & (
       readonly isAlive: boolean;
       /** It is false below `serversLevel`. */
       readonly notesDrains?: boolean;
-      /** Whether it is one of the workers of a server. It is false below `serversLevel`. */
+      /** True if the instance is one of the workers of a server. It is false below `serversLevel`. */
       readonly isWorker?: boolean;
     } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */

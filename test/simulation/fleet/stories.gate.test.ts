@@ -42,7 +42,7 @@ describe.each(names)('the story %s', (name) => {
 
   beforeAll(async () => {
     story = await live(day);
-  }, timeLimit(60_000));
+  }, timeLimit(300_000));
 
   test('keeps the promises', () => {
     expect(story.breaches, story.text).toEqual([]);

@@ -133,7 +133,7 @@ export class TroubleReported {
     );
   }
 
-  /** Whether the process has stopped cleanly, and no successor has been ready since, so that none has registered. */
+  /** Returns whether the process has stopped cleanly, and no successor has been ready since, so that none has registered. */
   #isUnannounced(place: Place): boolean {
     const { health } = this.#service;
     if (health !== 'heartbeats' || place.installed.at(-1)?.program.isWrapped) return false;
