@@ -83,13 +83,18 @@ export class CapacityMeter {
     return { places, serving, changing, out, failed, broken, forgotten, usual, replaced, unreplaced, isWhole };
   }
 
-  /** A pod that is created after a failure replaces the failed pod, even if another pod was once deleted on its host. */
+  /**
+   * A pod that is created after a failure replaces the failed pod, even if another pod was once deleted on its host. If it is
+   * stopped later, that stop is a loss of its own, and the earlier failure stays repaired.
+   */
   #newPodsAfter(failed: readonly Place[], used: readonly Place[]): number {
     if (this.#service.health !== 'pods') return 0;
     const wasEmptyAt = (place: Place, atMs: number) =>
       place.since(atMs, ['stopped']).some(({ fromMs }) => fromMs < atMs);
     const failedMs = failed.map((place) => place.unbrokenSinceMs(failures));
-    return used.filter((place) => place.answers && failedMs.some((atMs) => wasEmptyAt(place, atMs))).length;
+    const hasAnsweredAfter = (place: Place, atMs: number) => place.answers || place.unbrokenSinceMs(deaths) > atMs;
+    return used.filter((place) => failedMs.some((atMs) => wasEmptyAt(place, atMs) && hasAnsweredAfter(place, atMs)))
+      .length;
   }
 
   #hasFailed(place: Place): boolean {

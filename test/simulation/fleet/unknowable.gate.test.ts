@@ -20,6 +20,12 @@ const days = {
     30s deploy web h1 start=23 every=0
     31s add web h3 lives=3
     61s end`,
+  'a pod that returns beside a failure looks like its repair, even if it is stopped again': `
+    service db health=pods on=h1,h2,h3
+    30s stop db h3 for=15
+    40s power-off h2
+    55s stop db h3 for=30
+    61s end`,
 };
 
 test.each(Object.entries(days))(

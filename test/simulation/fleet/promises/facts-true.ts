@@ -107,6 +107,7 @@ export class FactsTrue {
           each.words.at(-1)?.split(',').includes(place.host) &&
           each.atMs < (installed[0]?.atMs ?? 0),
       );
+    const crashCountOf = (each: Place) => each.since(0, crashes).length;
     const rules: Record<string, () => boolean> = {
       crash: () => befell(crashes),
       check: () => befell(eventsBehind('check', service)),
@@ -123,7 +124,10 @@ export class FactsTrue {
       unconfirmed: () => service.health === 'pods' && (hadOutage || befell(troubles)),
       unchecked: () => hadOutage || befell(troubles),
       restart: () => hadOutage,
-      crash_loop: () => place.since(0, crashes).length > 1,
+      // A loop can move from host to host, as when each new process of a rollout crashes.
+      crash_loop: () =>
+        crashCountOf(place) > 1 ||
+        (crashCountOf(place) > 0 && truth.placesOf(service.label).filter((each) => crashCountOf(each) > 0).length > 2),
       repeated_failures: () => place.since(place.firstAnswerMs + 1, troubles).length > 0 || befell(troubles),
       new_registration: () =>
         befell(troubles) &&
