@@ -41,7 +41,7 @@ export interface Vacancy extends RosterEntry {
   readonly failure?: Failure | undefined;
   /** True if `expect` has added the place, and it is still awaited. */
   readonly isAdded?: true | undefined;
-  /** True if an instance has left the place as planned while others failed, and nothing has failed in it since. */
+  /** This is true if an instance has left the place as planned while others failed, and nothing has failed in it since. */
   readonly isOfBystander?: true | undefined;
 }
 

@@ -89,7 +89,7 @@ export interface Witness {
   readonly cuts: readonly Period[];
   /** When its process began. It is infinite while none runs. */
   readonly sinceMs: number;
-  /** When each of its processes has ended. */
+  /** This list has the time at which each process of the witness ended. */
   readonly endsMs: number[];
 }
 
