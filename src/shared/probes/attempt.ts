@@ -37,6 +37,8 @@ export class Attempt {
   /** The allowed addresses, by `host:port`. */
   readonly #addresses = new Map<string, readonly string[]>();
   readonly #sockets: Socket[] = [];
+  /** The errors of the connections that Node.js gave up without having waited for each address. */
+  readonly #inconclusiveErrors = new Set<unknown>();
   #hasEnded = false;
 
   constructor(check: Check, findAddresses: AddressFinder) {
@@ -82,8 +84,32 @@ export class Attempt {
     };
     const options = { host: endpoint.host, port: endpoint.port, lookup, autoSelectFamily: true };
     const socket = isSecure ? connectTls({ ...options, ...this.#tlsOptions(endpoint, protocol) }) : connect(options);
-    this.#sockets.push(socket.on('error', () => {}));
+    this.#sockets.push(socket.on('error', (error) => this.#keepAbandoned(error, endpoint, addresses)));
     return socket;
+  }
+
+  /**
+   * Runs the requests of a probe, and repeats them if a connection failed without a result for each of its addresses. Node.js
+   * abandons an address after a fraction of a second and tries the next one, even if only a pause of this process or a lost packet
+   * was the cause. A target that listens on just one of its addresses must not fail its check for that.
+   */
+  async run<Result>(requests: () => Promise<Result>): Promise<Result> {
+    try {
+      return await requests();
+    } catch (error) {
+      if (!this.#inconclusiveErrors.has(error)) throw error;
+      return this.run(requests);
+    }
+  }
+
+  /** Leaves only the abandoned addresses for the next connection. Node.js never abandons the last one, so each list is shorter. */
+  #keepAbandoned(error: Error, endpoint: Endpoint, addresses: readonly string[]): void {
+    if (!(error instanceof AggregateError)) return;
+    const timeouts = error.errors.slice(0, -1).filter(({ code }) => code === 'ETIMEDOUT');
+    const abandoned = addresses.filter((address) => timeouts.some((timeout) => timeout.address === address));
+    if (abandoned.length === 0) return;
+    this.#addresses.set(endpointText(endpoint), abandoned);
+    this.#inconclusiveErrors.add(error);
   }
 
   #tlsOptions({ host }: Endpoint, protocol: string) {

@@ -105,7 +105,8 @@ export class Prober implements Probes {
     if (refusal !== null) return { status: 'unknown', output: asOutput(`The target is not allowed. ${refusal}`) };
     // A slow name server must not use up the time of the target.
     restartTimeout();
-    return (await protocols[attempt.check.type]?.(attempt.check, attempt, options)) ?? null;
+    const protocol = protocols[attempt.check.type];
+    return protocol ? attempt.run(() => protocol(attempt.check, attempt, options)) : null;
   }
 
   #resultOfTimeout({ passed, pendingHost, timedOut, check }: Attempt): ProbeResult {

@@ -1,8 +1,16 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
-import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net';
+import {
+  type AddressInfo,
+  createServer as createTcpServer,
+  getDefaultAutoSelectFamilyAttemptTimeout,
+  type Server,
+  type Socket,
+} from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { HealthImplementation } from 'grpc-health-check';
@@ -52,6 +60,42 @@ test.each(['tcp', 'grpc', 'http', 'mcp'] as const)('a %s check names a refused c
   expect(await probe(type, type === 'tcp' || type === 'grpc' ? address : `http://${address}/`)).toBe(
     'critical: Connection refused',
   );
+});
+
+describe('a probe whose process pauses while it connects to the first of two addresses', () => {
+  async function probeWithPause(type: Check['type'], port: number | string, addresses: string[]) {
+    const pause = () =>
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, getDefaultAutoSelectFamilyAttemptTimeout() + 50);
+    let hasPaused = false;
+    const pauseFirstSocket = (message: unknown) => {
+      unsubscribe('net.client.socket', pauseFirstSocket);
+      (message as { socket: Socket }).socket.once('connectionAttempt', () => process.nextTick(pause));
+      hasPaused = true;
+    };
+    // After an immediate, the event loop runs its timers before it reads the result of the connection.
+    await setImmediate();
+    subscribe('net.client.socket', pauseFirstSocket);
+    const prober = new Prober([], { addressesOf: async () => addresses, localNames: async () => [] });
+    const target = type === 'tcp' || type === 'grpc' ? `web.test:${port}` : `http://web.test:${port}/`;
+    const result = await probe(type, target, {}, prober);
+    expect(hasPaused).toBe(true);
+    return result;
+  }
+
+  test.each([
+    ['tcp', 'first', ['127.0.0.1', '127.0.0.2']],
+    ['http', 'first', ['127.0.0.1', '127.0.0.2']],
+    ['tcp', 'second', ['127.0.0.2', '127.0.0.1']],
+    ['http', 'second', ['127.0.0.2', '127.0.0.1']],
+  ] as const)('passes a %s check if only the %s address listens', async (type, _position, addresses) => {
+    const { port } = new URL(await serve((_request, response) => response.end()));
+    expect(await probeWithPause(type, port, [...addresses])).toMatch(/^passing/);
+  });
+
+  test.each(['tcp', 'grpc', 'http', 'mcp'] as const)('names the refusal of both in a %s check', async (type) => {
+    const [port] = await freePorts(1);
+    expect(await probeWithPause(type, `${port}`, ['127.0.0.1', '127.0.0.2'])).toBe('critical: Connection refused');
+  });
 });
 
 test.each(['grpc', 'http', 'mcp'] as const)(
