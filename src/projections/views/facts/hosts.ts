@@ -13,7 +13,8 @@ import { findingSilences } from '../silences.ts';
 import type { Records } from '../verdict/index.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
-import { counted } from '../why/sentences.ts';
+import { ownDrainOfNode } from '../why/node-cause.ts';
+import { counted, sentence } from '../why/sentences.ts';
 import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
@@ -60,6 +61,7 @@ export class Hosts {
       ...[...problems]
         .flatMap(([problem, losses]) => (isStated(losses, problem) ? [] : factOf(problem, losses)))
         .slice(0, maxReasons),
+      ...(yield* findingDrainedNodes(scene, lost)),
       ...refusals.map((text): FoundFact => ({ kind: 'node', subject: service, text })),
       ...silences.map(
         ({ text, since }): FoundFact => ({ kind: 'silence', subject: service, atMs: Date.parse(since), text }),
@@ -104,6 +106,18 @@ function* findingOwnNodes({ listed, covers, roster }: Scene): Sliced<Map<string 
     if (kind === 'failure' && covers(of.environment)) byNode.set(nodeOfSite(of.site), []);
   }
   return byNode;
+}
+
+/** States the drained nodes on which instances have failed that were not drained with them. */
+function* findingDrainedNodes({ catalog }: Scene, lost: readonly Loss[]): Sliced<FoundFact[]> {
+  const facts = new Map<string, FoundFact>();
+  for (const { kind, instance } of lost) {
+    if (slice.isOver()) yield;
+    const clause = isFailureKind(kind) && ownDrainOfNode(catalog, instance);
+    const subject = nodeNameOf(instance.registration) ?? '';
+    if (clause && facts.size < maxReasons) facts.set(subject, { kind: 'node', subject, text: sentence(clause) });
+  }
+  return [...facts.values()];
 }
 
 function factOf(problem: NodeProblem, losses: readonly Loss[]): FoundFact {

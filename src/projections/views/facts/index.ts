@@ -19,7 +19,7 @@ import {
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
-import { graceMs } from '../../roster/roster.ts';
+import { graceMs, lapseMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
@@ -117,7 +117,7 @@ export class Facts {
   }
 
   *#preparing(service: string, verdict: EnvironmentVerdict, all: readonly RegistryEvent[]): Sliced<Scene> {
-    const { catalog, rosters } = this.#records;
+    const { catalog, rosters, nowMs } = this.#records;
     const listed = catalog.service(service);
     const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());
     const covers = scope?.covers ?? (() => true);
@@ -127,7 +127,8 @@ export class Facts {
       if (slice.isOver()) yield;
       if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) events.push(event);
     }
-    return { ...this.#records, service, verdict, covers, listed, roster, events, allEvents: all };
+    const lacksEvents = all.length === maxEvents && (all[0]?.atMs ?? 0) > nowMs - lapseMs;
+    return { ...this.#records, service, verdict, covers, listed, roster, events, allEvents: all, lacksEvents };
   }
 }
 

@@ -12,7 +12,7 @@ import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 /** The instances with further reasons are only named. */
 export const maxReasons = 5;
 
-type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
+type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog' | 'lacksEvents'>>;
 
 /** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
@@ -67,8 +67,9 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
     ...aboutInstances(losses.map(({ instance }) => instance.registration.id)),
     losses: [...now, ...before],
   };
+  const atLeast = sources.lacksEvents ? 'at least ' : '';
   if (now.length === 0) {
-    const times = before.length > labels.length ? `, ${before.length} times in the last hour` : '';
+    const times = before.length > labels.length ? `, ${atLeast}${before.length} times in the last hour` : '';
     // The clause on missing heartbeats has a time of its own.
     const when =
       latest.kind === 'heartbeats' && !nodeClauseOf(latest)
@@ -79,7 +80,8 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
   const earlier = labelsOf(before);
   const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;
   const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ` : '';
-  const times = before.length > 0 ? `, after ${counted(before.length, 'such failure')}${whose} in the last hour` : '';
+  const times =
+    before.length > 0 ? `, after ${atLeast}${counted(before.length, 'such failure')}${whose} in the last hour` : '';
   const text = sentence(when + clause + sequelOf(latest, labels.length > 1) + times) + adviceOnRefusal(latest, sources);
   return { ...fact, kind: isOfNode ? 'node' : 'loss', text };
 }

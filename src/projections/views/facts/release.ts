@@ -37,32 +37,37 @@ export function* findingRelease(scene: Scene, others: readonly FoundFact[]): Sli
   });
 }
 
+/** Maps each version to the time since which it is known to run. */
+type KnownVersions = Map<string, number>;
+
 /** Returns the releases among the events of a scene, oldest first. */
 export function* findingReleases({ listed, covers, events }: Scene): Sliced<Release[]> {
-  const known = new Set<string>();
-  for (const { registration, revision } of events[0] ? (listed?.headers() ?? []) : []) {
+  const known: KnownVersions = new Map();
+  for (const { registration, revision, registeredAtMs } of events[0] ? (listed?.headers() ?? []) : []) {
     if (slice.isOver()) yield;
-    if (covers(registration.metadata.environment) && revision < (events[0]?.revision ?? 0))
-      known.add(registration.version);
+    const { version, metadata } = registration;
+    if (covers(metadata.environment) && revision < (events[0]?.revision ?? 0))
+      known.set(version, Math.min(registeredAtMs, known.get(version) ?? registeredAtMs));
   }
   return yield* findingAmong(events, known);
 }
 
 /** @param known the versions that ran before the events */
-function* findingAmong(events: Scene['events'], known: Set<string>): Sliced<Release[]> {
+function* findingAmong(events: Scene['events'], known: KnownVersions): Sliced<Release[]> {
   const releases: Release[] = [];
   // These ids have the version of the latest release now.
   const released = new Set<string>();
   for (const event of events) {
     if (slice.isOver()) yield;
     const { id, version } = event.instance.registration;
-    if (event.previous) known.add(event.previous.registration.version);
-    const previousVersion = known.has(version) || isRemoval(event) ? undefined : [...known].at(-1);
+    const older = event.previous ?? (isRemoval(event) ? event.instance : undefined);
+    if (older && !known.has(older.registration.version)) known.set(older.registration.version, older.registeredAtMs);
+    const previousVersion = known.has(version) || isRemoval(event) ? undefined : newestOf(known);
     if (previousVersion && statedVersion(version)) {
       releases.push({ event, previousVersion });
       released.clear();
     }
-    known.add(version);
+    if (!known.has(version)) known.set(version, event.atMs);
     const latest = releases.at(-1)?.event.instance.registration.version ?? '';
     if (version === latest && !isRemoval(event)) released.add(id);
     else released.delete(id);
@@ -70,4 +75,9 @@ function* findingAmong(events: Scene['events'], known: Set<string>): Sliced<Rele
     if (released.size === 0 && version !== (event.previous?.registration.version ?? latest)) known.delete(latest);
   }
   return releases;
+}
+
+/** The order in which the events name the versions says nothing, because the events can begin at any time. */
+function newestOf(known: KnownVersions): string | undefined {
+  return [...known].sort(([, oneMs], [, otherMs]) => oneMs - otherMs).at(-1)?.[0];
 }

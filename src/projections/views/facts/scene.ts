@@ -19,6 +19,8 @@ export interface Scene extends Records {
   readonly events: readonly RegistryEvent[];
   /** The same for the instances of all environments. */
   readonly allEvents: readonly RegistryEvent[];
+  /** The service has had more events in the last hour than were read, so a count of its failures can be too low. */
+  readonly lacksEvents: boolean;
 }
 
 /** A fact with the evidence from which `why` judges causes. */

@@ -30,6 +30,12 @@ export function maintenanceClauseOf(
   return own && drainsWith(instance, own) ? maintenanceOf(own) + forcedIn(event) : undefined;
 }
 
+/** Returns a clause on the node if it is drained, although this instance on it is not. */
+export function ownDrainOfNode(catalog: ReadonlyCatalog, instance: Instance): string | undefined {
+  const own = instance.maintenance?.draining ? undefined : nodeInstanceOf(catalog, instance);
+  return own?.maintenance?.draining ? maintenanceOf(own) : undefined;
+}
+
 /** Returns whether an instance drains because its node does. The drain of a node gives all its instances one time. */
 function drainsWith({ maintenance }: Instance, { maintenance: ofNode }: Instance): boolean {
   if (maintenance?.reason !== undefined) return ofNode?.reason !== undefined;

@@ -1,4 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
+import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import type { Cause } from '../../../../src/shared/model/causes/explanation.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 
@@ -38,6 +40,22 @@ describe('one service', () => {
       stage.wait(5);
     }
     expect((await expectWhy('api', 'crash', 'after 39 such failures')).began_at).toBe(began);
+  });
+
+  test.each([
+    [40, 'after 39 such failures'],
+    [200, 'after at least 149 such failures'],
+  ])('counts %i crashes in the overview, which reads the last 300 events', async (count, words) => {
+    for (let crashes = 0; crashes < count; crashes++) {
+      stage.start('api');
+      stage.crash('api');
+      stage.wait(5);
+    }
+    const { catalog, position, rosters } = stage.state;
+    const records = { refusals: stage.refusals, rosters };
+    const { problems } = inOneGo(makingOverview(catalog, position, stage.history.recent, records)).value;
+    expect(problems[0]?.facts?.[0]?.text).toContain(words);
+    await expectWhy('api', 'crash', `after ${count - 1} such failures`);
   });
 
   test('quotes a failing check, and reports the recovery', async () => {

@@ -6,11 +6,13 @@ import type { Fleet } from '../fleet.ts';
 import { isAbout, type Reports } from '../reports.ts';
 import type { Place } from '../truth.ts';
 
+type Words = string | Pick<RegExp, 'test'>;
+
 /** Something that a report says, and the words that `why` must then have. */
 interface Statement {
   readonly report: string;
   readonly text: string;
-  readonly words: readonly (string | RegExp)[];
+  readonly words: readonly Words[];
 }
 
 /** The entry of a service in the result of the tool `cluster_status`. */
@@ -46,8 +48,7 @@ export class WhyComplete {
   /** The state can change between the two requests of one look, so an omission counts when a look without a change repeats it. */
   judge(capacity: Capacity, reports: Reports): void {
     const summary = plain(reports.why.summary);
-    const has = (words: string | RegExp) =>
-      typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary);
+    const has = (words: Words) => (typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary));
     const before = reports.hasRaced ? this.#repeated : this.#omitted;
     const omitted: string[] = [];
     for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
@@ -177,13 +178,21 @@ function statementsOf(report: string, text: string): Statement[] {
 }
 
 /** A verdict such as "down" needs no count if nothing serves. `why` names the instances that fail calls, and does not count them. */
-function wordsOf(sentence: string): (string | RegExp)[] {
+function wordsOf(sentence: string): Words[] {
   const [, before, callers] =
     /^(?:(.*), and \d+|\d+ of \d+ instances|its only instance) fails? calls from (.*)/.exec(sentence) ?? [];
   const fromEach = callers?.split(' or ').map((name) => new RegExp(`calls from [^.]*${name}`));
   if (fromEach) return [...(before ? wordsOf(before) : []), ...fromEach];
+  // The overview reads fewer events than `why`, and then states only a lower bound of the failures.
+  const [, reason, bound] = /^(.*), (?:after )?at least (\d+) (?:times|such failure)/.exec(sentence) ?? [];
+  if (reason) return [hasCountOfAtLeast(reason, Number(bound))];
   const isNone = /^(0 instances are|its only instance is not) serving$/.test(sentence);
   return [isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence];
+}
+
+function hasCountOfAtLeast(reason: string, bound: number): Words {
+  const countIn = (rest: string) => Number(/^, (?:after )?(?:at least )?(\d+) /.exec(rest)?.[1]);
+  return { test: (summary) => summary.split(plain(reason)).some((rest, at) => at > 0 && countIn(rest) >= bound) };
 }
 
 /** The column PROBLEM has words of its own for the state, the starts, one failure and the minimum. */
