@@ -33,7 +33,11 @@ export async function registerAll(stage: Stage, system: System, count: number): 
     requests: count,
     numbers: { first: 0, count },
   };
-  const { seconds } = await stage.load(plan);
+  const term = await system.term();
+  const { seconds } = await stage.load(plan).catch(async (error: Error) => {
+    const elections = (await system.term()) === term ? 'without an election' : 'with an election';
+    throw new Error(`The registrations at ${system.name} failed, ${elections}. ${error.message}`);
+  });
   const grown = (await system.revision()) - before;
   // The probe wrote number 0 as well.
   if (grown < count + 1 || (grown > count + 1 + ownChanges && seconds < exactForSeconds))
