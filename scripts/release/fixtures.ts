@@ -19,6 +19,11 @@ import { editSnapshot } from './snapshot-edits.ts';
 import { longTtl, until } from './steps.ts';
 import { writeUpgradedMember } from './upgraded-member.ts';
 
+if (process.argv.length > 2) {
+  console.error(`Usage: npm run tool -- fixtures\nThis tool takes no arguments, and overwrites ${currentArchive}.`);
+  process.exit(64);
+}
+
 // One round of writes has fewer entries, so the snapshot has the whole first round and nothing of the second.
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '900', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
