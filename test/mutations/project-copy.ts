@@ -5,7 +5,7 @@ import { type Mutation, mutated } from './mutation.ts';
 
 const project = join(import.meta.dirname, '../..');
 
-/** What tests need. Dependencies are linked, nothing changes them. */
+/** The tests need these parts of the project, and a bug may change them. */
 const parts = [
   'src',
   'test',
@@ -19,6 +19,9 @@ const parts = [
   'vitest.config.ts',
 ];
 
+/** Nothing changes these parts. Some tests read earlier releases from the history of Git. */
+const linkedParts = ['node_modules', '.git'];
+
 /** A copy of the project in a directory of its own, so that no bug is ever put back into the project itself. */
 export class ProjectCopy {
   readonly directory = mkdtempSync(join(tmpdir(), 'manifest-mutations-'));
@@ -30,7 +33,7 @@ export class ProjectCopy {
         filter: (path) => basename(path) !== '__pycache__',
       });
     }
-    symlinkSync(join(project, 'node_modules'), join(this.directory, 'node_modules'));
+    for (const part of linkedParts) symlinkSync(join(project, part), join(this.directory, part));
   }
 
   /** Returns false if a bug that is in the copy has changed or repeated the text of this one. */
