@@ -12,6 +12,14 @@ interface Changes {
   readonly differences: readonly Pattern[];
 }
 
+const kindsOf = (facts: readonly unknown[]): string => facts.map((fact) => Object(fact).kind).join();
+
+/** Release 0.6.0 could state one drain both as a change and as evidence. */
+function withoutRepeatedDrains(facts: readonly { kind: string; text: string }[]): unknown[] {
+  const drains = facts.filter(({ kind, text }) => kind === 'evidence' && text.includes(' was drained '));
+  return facts.filter(({ kind, text }) => kind !== 'change' || !drains.some((drain) => drain.text === text));
+}
+
 /** Only the entry of the latest release applies, so a new release begins with empty lists. */
 const since: Readonly<Record<string, Changes>> = {
   '0.6.0': {
@@ -37,16 +45,22 @@ const since: Readonly<Record<string, Changes>> = {
         when: ({ released, built }) => released === 404 && built === 200,
       },
       {
-        reason: 'Corrected: an instance that had only failed counted as restarted. The two now have a fact each.',
-        path: /facts\.restart in \w+\[\+\]$/,
-        when: ({ built }) => ['new_registration', 'repeated_failures'].includes(Object(built).seen),
+        reason:
+          "Corrected: an instance that had only failed or moved counted as restarted, and another instance's new version hid a restart.",
+        path: /facts\.restart in \w+(\[\+\])?$/,
+        when: ({ released, built }) =>
+          released
+            ? !built && [released].flat().every((fact) => Object(fact).subject.startsWith('mover-'))
+            : [built].flat().every((fact) => ['new_registration', 'repeated_failures'].includes(Object(fact).seen)),
       },
       {
         reason: 'Corrected: why took a later change of a drained instance for the beginning of its drain.',
         title: /why/i,
-        path: /^body(\.explanation)?\.facts\[(\]\.kind|\+\])$/,
-        when: ({ released, built }) =>
-          released ? [released, built].sort().join() === 'change,evidence' : Object(built).kind === 'change',
+        path: /^body(\.explanation)?\.facts(\[\]\.kind|\[\+\])?$/,
+        when: ({ released, built }) => {
+          if (Array.isArray(released)) return kindsOf(withoutRepeatedDrains(released)) === kindsOf([built].flat());
+          return released ? [released, built].sort().join() === 'change,evidence' : Object(built).kind === 'change';
+        },
       },
       {
         reason: 'Added: a registration still succeeds, but warns about a tag that looks like an environment.',
