@@ -128,6 +128,16 @@ test.each(['url', 'gateway'] as const)('a view at the %s follows each change of 
   await shown().toEqual(['billing-1', 'secret-1']);
 });
 
+test('a watch that names only its revision starts over after its token was narrowed', async () => {
+  const { apis } = cluster;
+  const authToken = await apis.secured.create('narrowed');
+  const from = (await apis.registry.list({})).revision;
+  await succeed(apis.url, 'operator', ['PATCH', '/tokens/narrowed', webRights]);
+  const client = new ManifestClient(apis.url, { authToken });
+  onTestFinished(() => client.close());
+  expect((await client.watch({ from }).next()).value).toMatchObject({ type: 'compacted' });
+});
+
 test('an update that does not change what a token sees lets its watch continue', async () => {
   const { apis } = cluster;
   const authToken = await apis.secured.create('steady', webRights);
