@@ -120,8 +120,10 @@ test('the clean-up of one of two names waits for a GET stream of events that is 
   const server = createServer((_, response) => sendEvents(response, 30)).listen(0);
   const close = vi.fn(() => response.writableEnded);
   const [old, kept] = [await serve(server, { close }, 'mailer'), await serve(server, {}, 'notify')];
-  const [[, response]] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
-  await old.stop();
+  const [[, response], answer] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
+  // The garbage collector would cancel a response that nobody reads.
+  const [events] = await Promise.all([answer.text(), old.stop()]);
+  expect(events).toMatch(/done\n\n$/);
   expect(close).toHaveReturnedWith(true);
   await kept.stop();
 });
