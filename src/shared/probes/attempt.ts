@@ -37,7 +37,7 @@ export class Attempt {
   /** The allowed addresses, by `host:port`. */
   readonly #addresses = new Map<string, readonly string[]>();
   readonly #sockets: Socket[] = [];
-  /** The errors of the connections that Node.js gave up without having waited for each address. */
+  /** These errors come from connections that Node.js gave up before each address had a result. */
   readonly #inconclusiveErrors = new Set<unknown>();
   #hasEnded = false;
 

@@ -72,7 +72,7 @@ describe('a probe whose process pauses while it connects to the first of two add
       (message as { socket: Socket }).socket.once('connectionAttempt', () => process.nextTick(pause));
       hasPaused = true;
     };
-    // After an immediate, the event loop runs its timers before it reads the result of the connection.
+    // The probe starts in an immediate, so that the timers run before the result of the connection is read.
     await setImmediate();
     subscribe('net.client.socket', pauseFirstSocket);
     const prober = new Prober([], { addressesOf: async () => addresses, localNames: async () => [] });

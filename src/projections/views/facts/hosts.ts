@@ -108,7 +108,7 @@ function* findingOwnNodes({ listed, covers, roster }: Scene): Sliced<Map<string 
   return byNode;
 }
 
-/** States the drained nodes on which instances have failed that were not drained with them. */
+/** Returns a fact for each drained node on which an instance has failed that is not drained itself. */
 function* findingDrainedNodes({ catalog }: Scene, lost: readonly Loss[]): Sliced<FoundFact[]> {
   const facts = new Map<string, FoundFact>();
   for (const { kind, instance } of lost) {
