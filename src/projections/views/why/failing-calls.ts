@@ -1,7 +1,8 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/model/instance-header.ts';
+import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { CallPast } from '../verdict/call-past.ts';
@@ -47,7 +48,7 @@ export async function findCausesOfCalls(
   const { service } = past;
   const { instances = [], since = '' } = verdict.failing_calls ?? {};
   const own = facts.filter(({ environment }) => environment === verdict.environment);
-  if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return undefined;
+  if (instances.every((id) => isOnStatedNode(listedOf(inquiry, id), own))) return undefined;
   const sinceMs = Date.parse(since);
   const callReports = withRole(findings.get(service) ?? [], 'fails').filter(({ id }) => instances.includes(id));
   const survivors = sources.trail?.survivorsOf(callReports) ?? [];
@@ -84,7 +85,13 @@ export async function findCausesOfCalls(
   };
 }
 
-function listedOf({ records, past }: Alarm, id: string): InstanceHeader | undefined {
+/** A problem of one node says nothing about the calls that fail on other nodes. */
+function isOnStatedNode(instance: InstanceHeader | undefined, facts: readonly FoundFact[]): boolean {
+  const node = instance && nodeNameOf(unpackRegistration(instance.registration));
+  return facts.some(({ kind, subject }) => kind === 'node' && subject === node);
+}
+
+function listedOf({ records, past }: CallInquiry, id: string): InstanceHeader | undefined {
   return records.catalog.service(past.service)?.headerOf(id);
 }
 

@@ -1,9 +1,12 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
+import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import type { ServiceFact } from '../../../../src/shared/model/causes/service-facts.ts';
+import { agentService, nodeKey } from '../../../../src/shared/model/nodes/nodes.ts';
 import { impactOf } from '../../../../src/ui/pages/problem-summary.ts';
 import { shownVerdict } from '../../../../src/ui/parts/shown-verdict.ts';
+import { registration } from '../../../harness/machine-driver.ts';
 import { CalledWorld, type Traffic } from '../verdict/called-world.ts';
 import { readsOf, whyOf } from '../verdict/reporters.ts';
 
@@ -237,6 +240,47 @@ describe('the search for causes', () => {
     expect(answer.summary).toContain('dependency db (shop → pay → db): instance db-1 crashed with exit code 7.');
     const codec = messageOf<object>('manifest.v1.Explanation');
     expect(codec.deserialize(codec.serialize(answer))).toMatchObject(JSON.parse(JSON.stringify(answer)));
+  });
+
+  describe('beside the node web-3', () => {
+    const ofNode = `${agentService}/web-3`;
+
+    beforeEach(() => {
+      needDatabase();
+      const node = { name: 'web-3', address: '10.0.1.3', meta: {}, version: '0.7.0' };
+      const { body, own } = toHostedRegistration({ node, service: null, checks: [], maintenance: null });
+      const record = { ...registration(agentService, node.name, body.metadata), ...own };
+      world.apply({ type: 'register', registration: record, validateDependencies: false });
+      world.start('pay/pay-3', { host: node.address, dependencies: ['db'], [nodeKey]: node.name });
+      world.wait(900);
+    });
+
+    test.each<[string, () => unknown]>([
+      ['was drained', () => world.drain(ofNode)],
+      ['stopped sending heartbeats', () => world.lapse(ofNode)],
+    ])('finds the dependency of the instances on other nodes, if that node %s', async (words, stage) => {
+      world.wait(40, 'pay/pay-3', ofNode);
+      world.lapse('pay/pay-3');
+      stage();
+      world.start('pay/pay-4', { host: '10.0.1.4', dependencies: ['db'] });
+      world.wait(300);
+      world.crash('db/db-1');
+      world.call(payFails);
+      const { summary } = await why('pay');
+      expect(summary).toContain(words);
+      expect(summary).toContain('its dependency db: instance db-1 crashed with exit code 7');
+    });
+
+    test('suspects no dependency if calls fail only on that node, and its agent is silent', async () => {
+      world.wait(20, ofNode);
+      world.lapse(ofNode);
+      world.crash('db/db-1');
+      world.call({ shop: { 'pay-3': got500 } });
+      const { summary, cause } = await why('pay');
+      expect(summary).toContain('On the node web-3');
+      expect(summary).toContain('from shop to pay-3');
+      expect(cause).toBeUndefined();
+    });
   });
 
   test('leads to a dependency that crashed long before the first caller started', async () => {
