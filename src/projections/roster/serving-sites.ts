@@ -40,11 +40,13 @@ export class ServingSites {
 
   /** Parses only the addresses that contain the host of the site. */
   #scan(id: string, site: string, counts: (instance: InstanceHeader) => boolean): boolean {
-    // A site that was replaced by its hash shows no host, and its empty pattern matches each address.
-    const host = new RegExp(hostOfSite(site)?.replaceAll('.', '\\.') ?? '', 'iu');
+    // A site that was replaced by its hash shows no host, and each address contains the empty text.
+    const host = hostOfSite(site) ?? '';
+    // Compiling a regular expression for each host would cost many times more than the scan of a small service.
+    const pattern = { test: (text: string): boolean => text.toLowerCase().includes(host) };
     for (const instance of this.#listed()) {
       const { registration } = instance;
-      if (registration.id === id || registration.mayHaveAddressWith?.(host) === false) continue;
+      if (registration.id === id || registration.mayHaveAddressWith?.(pattern) === false) continue;
       if (isServing(instance) && counts(instance) && shortSite(siteOfHeader(instance)) === site) return true;
     }
     return false;

@@ -34,7 +34,7 @@ export interface RegistrationHeader
   /** Parses only these two fields, which are a small part of what a host agent registers. */
   locate?(): Pick<Registration, 'interfaces' | 'metadata'>;
   /** Returns false if no address contains a match of the pattern. It parses nothing. */
-  mayHaveAddressWith?(pattern: RegExp): boolean;
+  mayHaveAddressWith?(pattern: Pick<RegExp, 'test'>): boolean;
 }
 
 /** The fields that a registration and its profile have in common. */

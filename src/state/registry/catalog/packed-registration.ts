@@ -133,7 +133,7 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
   }
 
   /** Returns false if no address contains a match of the pattern, which must have no anchor. It parses nothing. */
-  mayHaveAddressWith(pattern: RegExp): boolean {
+  mayHaveAddressWith(pattern: Pick<RegExp, 'test'>): boolean {
     const { middle } = this;
     const text = this.profile.sharesEnd ? middle : (interfacesIn(middle) ?? this.start + this.end);
     // An escape could hide a character.
