@@ -82,6 +82,17 @@ describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () 
     target.close();
   });
 
+  /**
+   * If one instance of a name is critical and another is in maintenance, Consul's text is either status by chance.
+   * @returns Manifest's text if Consul could have sent it, and otherwise the text that Consul has sent
+   */
+  async function expectedBody({ path }: ConsulCall, real: RestAnswer, own: RestAnswer): Promise<unknown> {
+    const [, route] = /^(\/v1\/agent\/health\/service\/name\/.*)\?format=text$/.exec(path) ?? [];
+    if (!route || real.status !== 503 || !['critical', 'maintenance'].includes(own.body)) return real.body;
+    const instances: { AggregatedStatus: string }[] = (await call(consul.url, 'GET', route)).body;
+    return instances.some(({ AggregatedStatus }) => AggregatedStatus === own.body) ? own.body : real.body;
+  }
+
   async function compare(sent: ConsulCall, earlier: readonly ConsulCall[]): Promise<RestAnswer> {
     const knownChecks = sent.method === 'PUT' ? (await call(consul.url, 'GET', '/v1/agent/checks')).body : {};
     const send = (url: string) => call(url, sent.method, sent.path, sent.body);
@@ -95,7 +106,8 @@ describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () 
         Number(headers['x-consul-index']) > 0,
     });
     const story = [...earlier.slice(-3), sent, real.body, own.body].map((each) => JSON.stringify(each)).join('\n');
-    expect(seen(own.status, own), story).toEqual(seen(statusOfManual(sent, real, knownChecks), real));
+    const expected = { ...real, body: await expectedBody(sent, real, own) };
+    expect(seen(own.status, own), story).toEqual(seen(statusOfManual(sent, real, knownChecks), expected));
     return own;
   }
 
