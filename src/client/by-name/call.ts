@@ -28,7 +28,7 @@ export interface RequestFacts {
   readonly resource: string;
   /** The registered address of the instance that the URL means, as after a redirect. */
   readonly address?: string | undefined;
-  /** Has the instances that the caller's filter leaves out. Only `address` leads to one of them. */
+  /** This balancer has the instances that the caller's filter leaves out. Only `address` leads to one of them. */
   readonly outsiders?: Balancer | undefined;
   readonly hasIdempotencyKey: boolean;
   /** This function exists for a body that can be read only once, and returns whether the reading has begun. */

@@ -81,7 +81,7 @@ async function* byService(sorted: AsyncIterable<InstanceRecord>): AsyncGenerator
   if (records.length > 0) yield records;
 }
 
-/** Has an entry `SERVICE/ENVIRONMENT` for each environment in which a service runs. */
+/** The set has an entry `SERVICE/ENVIRONMENT` for each environment in which a service runs. */
 type Places = ReadonlySet<string>;
 
 async function placesOf(records: AsyncIterable<InstanceRecord> | Iterable<InstanceRecord>): Promise<Places> {

@@ -9,7 +9,7 @@ import { type ChannelOptions, experimental } from '@grpc/grpc-js';
 const scheme = 'manifest-dns';
 const socketsOption = 'manifest.sockets';
 
-/** Can destroy the latest socket to each address of one client. */
+/** This class can destroy the latest socket to each address of one client. */
 export class AbortableSockets {
   readonly #latest = new Map<string, { readonly controller: AbortController; isNew: boolean }>();
 

@@ -14,7 +14,7 @@ function sent(name: string, id: string, environment: string): Registration {
   return { ...registration(name, id, body.metadata), permanent: true, compat };
 }
 
-/** Has what 0.5.0 stored for these values of `Meta.environment`, which is no environment. */
+/** The state has what 0.5.0 stored for these values of `Meta.environment`, which is no environment. */
 function upgrading() {
   const machine = new Incidents({}, undefined, 12);
   const stored = { db: ['prod', 'prod', ' PROD'], shop: ['blue'], mail: ['qa'] };

@@ -52,7 +52,7 @@ export interface ConnectionEvents {
    * from within `send`.
    */
   exited(): void;
-  /** Called when the peer refuses this member's messages. */
+  /** The connection calls this when the peer refuses this member's messages. */
   refused(reason: string): void;
 }
 

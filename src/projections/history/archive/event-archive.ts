@@ -89,7 +89,7 @@ export class EventArchive {
   #isOutdated = false;
   /** Whether copying earlier events from other members is pointless, because they would not be kept. */
   #isComplete = false;
-  /** Is set while the next round of storing is planned. */
+  /** This field is set while the next round of storing is planned. */
   #cancelRound: (() => void) | null = null;
   #rounds = 0;
   #failure: string | null = null;
