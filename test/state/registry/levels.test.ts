@@ -25,6 +25,7 @@ const contents: Readonly<Record<number, string>> = {
   12: 'expect',
   13: 'align-rosters .consul_name',
   14: '',
+  15: '',
 };
 
 test('every command and field has the feature level that introduced it (src/state/registry/levels.ts)', () => {
