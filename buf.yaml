@@ -9,7 +9,7 @@ lint:
   except:
     # Users were promised the names manifest.v1.Registry and manifest.v1.Cluster.
     - SERVICE_SUFFIX
-# Compares with test/proto/released.binpb: the files of commit 50120613. Update it only with a release:
+# Compares with test/proto/released.binpb: the files of the latest release. Update it only with a release:
 #   npx buf build --exclude-source-info -o test/proto/released.binpb
 breaking:
   use: [FILE]

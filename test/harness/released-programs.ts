@@ -30,9 +30,12 @@ export const commitOfLevelTwelve = '774d2de977f55a776e85c1b2115aca6c4907dd59';
 /** This is the release 0.6.0, whose feature level is 13. */
 export const commitOfLevelThirteen = '00dac9763577af139f512e751e48d5fb4979272e';
 
+/** This is the release 0.7.0, whose feature level is 14. */
+export const commitOfLevelFourteen = 'e76efc8a948e7273335cb427bb30857860bacaae';
+
 /** The gate's upgrade starts from this release. */
-export const latestReleasedVersion = '0.6.0';
-export const latestReleasedLevel = 13;
+export const latestReleasedVersion = '0.7.0';
+export const latestReleasedLevel = 14;
 
 /** A feature level can change until its release, so its data is needed only when the project has that release's version. */
 export const newestArchive =

@@ -51,7 +51,7 @@ const entries = { 'an old member': ['old', 'new'], 'a new member': ['new', 'old'
 const testEachEntry = test
   .skipIf(isMissing([httpLibraries], howToInstall))
   .each(
-    (['level 12', 'level 13'] as const).flatMap((build) =>
+    (['level 12', 'level 13', 'level 14'] as const).flatMap((build) =>
       Object.entries(entries).map((each) => [build, ...each] as const),
     ),
   );

@@ -36,7 +36,10 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
   });
 }
 
-export async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11 | 12 | 13): Promise<void> {
+export async function upgradeMemberByMember(
+  mode: 'plain' | 'secure',
+  level: 8 | 9 | 10 | 11 | 12 | 13 | 14,
+): Promise<void> {
   const old = await buildPackage(builds[`level ${level}`]);
   const env = {
     ...patientRequests,

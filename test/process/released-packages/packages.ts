@@ -8,6 +8,7 @@ import { projectDirectory } from '../../harness/python.ts';
 import {
   checkOut,
   commitOfLevelEleven,
+  commitOfLevelFourteen,
   commitOfLevelNine,
   commitOfLevelTen,
   commitOfLevelThirteen,
@@ -29,6 +30,7 @@ export const builds = {
   'level 11': commitOfLevelEleven,
   'level 12': commitOfLevelTwelve,
   'level 13': commitOfLevelThirteen,
+  'level 14': commitOfLevelFourteen,
 } as const;
 
 /** The build of format 5 is missing, because its protobuf files differ. `first-release.gate.test.ts` runs its programs. */
@@ -40,10 +42,11 @@ export const buildsWithLevels = [
   'level 11',
   'level 12',
   'level 13',
+  'level 14',
 ] as const;
 
 /** These builds have the host agent and all syncs, and can save the backups of later feature levels. */
-export const recentBuilds = ['level 10', 'level 11', 'level 12', 'level 13'] as const;
+export const recentBuilds = ['level 10', 'level 11', 'level 12', 'level 13', 'level 14'] as const;
 
 export const latestRelease = builds[`level ${latestReleasedLevel}`];
 

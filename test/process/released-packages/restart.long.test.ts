@@ -6,7 +6,7 @@ import { buildRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { builds, latestRelease } from './packages.ts';
 
-const buildsWithRuns = ['level 11', 'level 12', 'level 13'] as const;
+const buildsWithRuns = ['level 11', 'level 12', 'level 13', 'level 14'] as const;
 
 test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) =>
   expectStopAndRepair(await buildRelease(builds[build], bundle), fastProgram()),

@@ -11,4 +11,6 @@ test.each([
   ['plain', 12],
   ['secure', 12],
   ['plain', 13],
+  ['secure', 13],
+  ['plain', 14],
 ] as const)('a %s cluster of a release with the feature level %i is upgraded under load', upgradeMemberByMember);

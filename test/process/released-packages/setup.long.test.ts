@@ -47,7 +47,7 @@ async function expectWriteAt(number: number, ID: string): Promise<void> {
   });
 }
 
-const testEachSetup = test.runIf(canRunAsNobody).each(['level 11', 'level 12', 'level 13'] as const);
+const testEachSetup = test.runIf(canRunAsNobody).each(['level 11', 'level 12', 'level 13', 'level 14'] as const);
 
 testEachSetup('the files and the invitations of the setup of %s keep working (needs root)', async (build) => {
   const old = programOf(await buildPackage(builds[build]));

@@ -1,4 +1,4 @@
-/** The latest release knows neither further environments nor limited readers. */
+/** Release 0.6.0 knows neither further environments nor limited readers. */
 
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';

@@ -17,6 +17,7 @@ import { bytesOf, captureOf, decodeCapture, stateOf } from '../../harness/machin
 import {
   checkOut,
   commitOfLevelEleven,
+  commitOfLevelFourteen,
   commitOfLevelThirteen,
   commitOfLevelTwelve,
 } from '../../harness/released-programs.ts';
@@ -63,21 +64,36 @@ function answersOf({ catalog, storedBytes }: ProjectedState, filters: readonly I
   ]);
 }
 
+interface Release {
+  readonly emptyState: () => ProjectedState;
+  readonly encodeCapture: typeof encodeCapture;
+}
+
+async function importRelease(directory: string, level: number): Promise<Release> {
+  const load = (path: string) => import(join(directory, `src/${path}.ts`));
+  if (level >= 14) {
+    return { ...(await load('projections/roster/projected-state')), ...(await load('state/registry/snapshot')) };
+  }
+  // The earlier releases have other folders, and their state creates its own rosters.
+  const { RegistryState } = await load('registry/registry-state');
+  return { emptyState: () => new RegistryState(), ...(await load('registry/snapshot')) };
+}
+
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
 
 describe.each([
   ['0.4.0', 11, commitOfLevelEleven],
   ['0.5.0', 12, commitOfLevelTwelve],
   ['0.6.0', 13, commitOfLevelThirteen],
+  ['0.7.0', 14, commitOfLevelFourteen],
 ])('compared with %s at the feature level %i', (_, releasedLevel, commit) => {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
-  let released: { RegistryState: new () => ProjectedState; encodeCapture: typeof encodeCapture };
+  let released: Release;
 
   beforeAll(async () => {
     await checkOut(commit, directory);
     symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(directory, 'node_modules'));
-    const load = (name: string) => import(join(directory, `src/registry/${name}.ts`));
-    released = { ...(await load('registry-state')), ...(await load('snapshot')) };
+    released = await importRelease(directory, releasedLevel);
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -90,7 +106,7 @@ describe.each([
   );
 
   function compare(log: RandomLog, entries: number): void {
-    const [truth, steady] = [new released.RegistryState(), emptyState()];
+    const [truth, steady] = [released.emptyState(), emptyState()];
     let restarted = emptyState();
     let restarts = 0;
     for (let index = 1; index <= entries; index++) {
