@@ -37,7 +37,7 @@ describeInBrowser('an instance with checks', () => {
     await using page = await openUi(url, { path: '/services/web?instance=web-1' });
     const list = page.locator('.service-instances');
     await list.getByRole('cell', { name: 'passing', exact: true }).waitFor();
-    await list.getByRole('cell', { name: 'permanent', exact: true }).waitFor();
+    await list.getByRole('cell', { name: 'not checked', exact: true }).waitFor();
 
     target.status = 503;
     await list.getByText(`check ${id} fails: HTTP 503`).waitFor();

@@ -205,14 +205,14 @@ describeInBrowser('the graph', () => {
     await page.keyboard.press('Control+a');
     await page.keyboard.type('shop');
     await page.keyboard.press('Tab');
-    await page.getByText('No other service needs shop.').waitFor();
+    await page.getByText('No service declares that it needs shop.').waitFor();
     expect(await page.evaluate('document.activeElement.textContent')).toBe('All services');
     await page.getByRole('definition').getByRole('link', { name: 'billing' }).focus();
     await page.keyboard.press('Enter');
     await page.getByText('Without billing:').waitFor();
     await page.getByRole('definition').getByRole('link', { name: 'shop' }).focus();
     await page.keyboard.press('Enter');
-    await page.getByText('No other service needs shop.').waitFor();
+    await page.getByText('No service declares that it needs shop.').waitFor();
     const field = page.getByRole('combobox', { name: 'Service' });
     await field.fill('bil');
     await field.press('Enter');
@@ -237,7 +237,7 @@ describeInBrowser('the graph', () => {
     await register(other.url, { 'customer-database': [], ...needing, 'shop-frontend': ['checkout-api'] });
     await using page = await openUi(other.url, { path: '/graph/customer-database' });
     const text = page.locator('.outage > p', {
-      hasText: 'and 1 other indirectly. customer-database needs no other service.',
+      hasText: 'and 1 other indirectly. customer-database declares no dependencies.',
     });
     await text.waitFor();
     for (const width of [961, 1_024, 1_200, 1_380, 1_381, 1_440]) {
@@ -249,7 +249,7 @@ describeInBrowser('the graph', () => {
     const link = page.getByRole('definition').getByRole('link', { name: 'shop-frontend' });
     await link.focus();
     await page.keyboard.press('Enter');
-    await page.getByText('No other service needs shop-frontend.').waitFor();
+    await page.getByText('No service declares that it needs shop-frontend.').waitFor();
     const { y = 0, height = 0 } = (await link.boundingBox()) ?? {};
     expect(y).toBeGreaterThan(0);
     expect(y + height).toBeLessThan(300);
@@ -274,7 +274,7 @@ describeInBrowser('the graph', () => {
     await using page = await openUi(other.url, { path: '/graph/web' });
     await page.locator('.startup').waitFor();
     expect(await headline(page).textContent()).toContain('pdf and web are down.');
-    expect(await page.locator('.outage > p').textContent()).toContain('No other service needs web.');
+    expect(await page.locator('.outage > p').textContent()).toContain('No service declares that it needs web.');
     await page.locator('dt:text-is("Step 2") + dd [data-name=web]').waitFor();
   });
 

@@ -1,5 +1,6 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
+import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import { troubleClauses } from '../../shared/model/trouble.ts';
@@ -108,6 +109,11 @@ function renderNotes(overview: Overview, environment: string | undefined): strin
     ...linesOf('drained instances', drains, overview.drained_instances_total),
     ...linesOf('services with notes', overview.service_notes, overview.service_notes_total),
   ];
+  const { not_checked: found } = overview;
+  if (found)
+    lines.push(
+      `${describeNotChecked(found)}: ${printable(nameNotChecked(found))}. "chora-manifest doctor" names the fix.\n`,
+    );
   return lines.length > 0 ? `\n${lines.join('')}` : '';
 }
 

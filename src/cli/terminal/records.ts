@@ -1,8 +1,9 @@
-import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { hasOwnHeartbeats, isNotChecked, noneDeclared, notChecked } from '../../shared/model/checks/not-checked.ts';
 import { minUpOf } from '../../shared/model/drains/guard.ts';
 import { isFurther } from '../../shared/model/environment-names.ts';
 import { defaultWeight } from '../../shared/model/maintenance.ts';
 import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import { isDefaultCheck, keysFromDefaults } from '../../shared/model/nodes/service-defaults.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
 import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
 import { checkProblem } from './checks.ts';
@@ -61,9 +62,12 @@ const wideColumns: readonly Column<InstanceRecord>[] = [
   environmentColumn,
   { title: 'REGION', value: ({ metadata }) => metadata?.region ?? '' },
   { title: 'OWNER', value: ({ metadata }) => metadata?.owner ?? '' },
-  { title: 'DEPENDENCIES', value: ({ metadata }) => listed(metadata?.dependencies) },
+  {
+    title: 'DEPENDENCIES',
+    value: (record) => listed(record.metadata?.dependencies) || (isNotChecked(record) ? noneDeclared : ''),
+  },
   { title: 'REGISTERED', value: ({ registered_at }) => registered_at },
-  { title: 'HEARTBEAT', value: (record) => (needsHeartbeats(record) ? record.last_heartbeat : '-') },
+  { title: 'HEARTBEAT', value: (record) => (hasOwnHeartbeats(record) ? record.last_heartbeat : '-') },
   { title: 'LEASE', value: ({ lease_id }) => String(lease_id) },
   { title: 'WEIGHT', value: ({ weight = defaultWeight }) => String(weight) },
   { title: 'REVISION', value: ({ revision }) => String(revision) },
@@ -76,8 +80,15 @@ const permanentColumn: Column<InstanceRecord> = {
 
 const checksColumn: Column<InstanceRecord> = {
   title: 'CHECKS',
-  value: (record) => checkProblem(record) || (record.checks ? 'passing' : ''),
+  value: (record) => checkProblem(record) || (isNotChecked(record) ? notChecked : ((record.checks && 'passing') ?? '')),
 };
+
+/** Lists what the host agent has added from its setting `service_defaults`, such as `check,min_up`. */
+function listDefaults({ checks, metadata = {} }: InstanceRecord): string {
+  return listed([...(checks?.some(isDefaultCheck) ? ['check'] : []), ...keysFromDefaults({ metadata })]);
+}
+
+const defaultsColumn: Column<InstanceRecord> = { title: 'FROM DEFAULTS', value: listDefaults };
 
 const electionColumn: Column<InstanceRecord> = {
   title: 'ELECTION',
@@ -106,8 +117,8 @@ const datacenterColumn: Column<InstanceRecord> = {
 };
 
 /**
- * The columns for `permanent`, copies, sources, nodes, minimums, candidates and checks appear only if an instance has a value
- * for them. The source of a copy does not count, because it equals the region. The narrow table shows the environment
+ * The columns for `permanent`, copies, sources, nodes, minimums, candidates, checks and defaults appear only if an instance has
+ * a value for them. The source of a copy does not count, because it equals the region. The narrow table shows the environment
  * only if an instance is in a further one.
  */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
@@ -120,7 +131,8 @@ function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readon
     ...(records.some((record) => nodeOf(record) !== undefined) ? [nodeColumn] : []),
     ...(records.some(hasMinimum) ? [minimumColumn] : []),
     ...(records.some(({ candidate }) => candidate) ? [electionColumn] : []),
-    ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
+    ...(records.some((record) => record.checks || isNotChecked(record)) ? [checksColumn] : []),
+    ...(records.some(listDefaults) ? [defaultsColumn] : []),
   ];
 }
 

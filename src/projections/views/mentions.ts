@@ -154,7 +154,7 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
     const subject = `${service}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
     // The overview states these kinds in other fields, and the calls of other services with their problems.
     const own = (yield* facts.listing(service, verdict)).filter(
-      ({ kind, path = [] }) => kind !== 'minimum' && kind !== 'silence' && path.length <= 2,
+      ({ kind, path = [] }) => !['minimum', 'silence', 'not_checked'].includes(kind) && path.length <= 2,
     );
     const text = [`${subject}: ${servingText(verdict)}.`, ...own.map((fact) => fact.text)].join(' ');
     notes.push({ service, ...(environment && { environment }), text });

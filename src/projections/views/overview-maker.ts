@@ -30,6 +30,7 @@ import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
+import { findingNotCheckedServices } from './not-checked-services.ts';
 import { findingLastUpChange, findingUpHistory, lastEventOf, removalOf } from './service-past.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
 import { beyondPreviews, examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
@@ -139,6 +140,7 @@ export function* makingOverview(
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const silences = yield* facts.hosts.listingSilences();
   const mentioned = yield* mentions.describing(now.wallMs);
+  const notChecked = yield* findingNotCheckedServices(catalog);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -223,6 +225,7 @@ export function* makingOverview(
     failed_regions,
     ...(silences.length > 0 && { silences }),
     ...mentioned,
+    ...notChecked,
     ...nodes,
     ...drained,
     problems,

@@ -67,6 +67,12 @@ export function isPartOfNode({ compat }: Pick<Registration, 'compat'>): boolean 
   return (compat?.consul.hosted ?? compat?.consul.external) !== undefined;
 }
 
+/** Whether the check at this position was defined for the node. The first check of a hosted instance is that of its agent. */
+export function isCheckOfNode({ compat }: Pick<Registration, 'compat'>, position: number): boolean {
+  const isOfAgent = position === 0 && compat?.consul?.hosted !== undefined;
+  return !isOfAgent && compat?.consul?.checks?.[position]?.ofNode === true;
+}
+
 /** Returns the index key for all instances of an agent, or for its instance with the given service id or check id. */
 export function consulKey(agent: string, kind?: 'service' | 'check', id?: string): string {
   return kind === undefined ? agent : `${agent} ${kind} ${id}`;

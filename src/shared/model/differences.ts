@@ -74,7 +74,7 @@ function fieldsOfChecks(
   others: readonly CheckRecord[] = [],
 ): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
-  for (const { id, status, output, since: _since, ...settings } of checks) {
+  for (const { id, status, output, since: _since, of_node: _ofNode, ...settings } of checks) {
     fields.set(`checks.${id}`, resultText({ status, output }));
     const shown = others.some((other) => other.id === id) ? settings : { target: settings.target };
     for (const [key, value] of Object.entries(shown)) if (value) fields.set(`checks.${id}.${key}`, textOf(value));

@@ -1,4 +1,5 @@
 import type { ServiceFact } from './causes/service-facts.ts';
+import type { NotChecked } from './checks/not-checked.ts';
 import type { NodeProblem } from './nodes/node-problems.ts';
 import type { Environment, Status } from './records.ts';
 import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
@@ -169,6 +170,8 @@ export interface Overview {
   readonly vanished_services_total?: number | undefined;
   /** The instances that the problems and the vanished services lack, and that `instances` omits because they are not listed. */
   readonly instances_lost?: number | undefined;
+  /** The field is absent if every serving instance has heartbeats or a check of its own. */
+  readonly not_checked?: NotChecked | undefined;
   /** The list has at most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
   /**

@@ -3,6 +3,7 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { notChecked } from './checks/not-checked.ts';
 import { isFurther, isPreview } from './environment-names.ts';
 import { membersService } from './members-service.ts';
 import { standsForNodes } from './nodes/nodes.ts';
@@ -170,6 +171,8 @@ export interface EnvironmentVerdict {
   readonly serving: number;
   /** The number of local instances that are unhealthy, or that were lost and whose places are still vacant. */
   readonly failed: number;
+  /** The number of serving instances that have neither heartbeats nor a check of their own. The field is absent without any. */
+  readonly not_checked?: number | undefined;
   /** The greatest `metadata.min_up` among the local instances, or that of the last one. The field is absent without a minimum. */
   readonly min_up?: number | undefined;
   /** The number of instances that count towards `min_up`, if it differs from `serving`, for example because of warnings. */
@@ -274,9 +277,15 @@ export function verdictText(verdict: Verdict): string {
   const { state, environment, region } = verdict;
   const where = environment ? ` in ${environment}` : ' without an environment';
   const words = `${rowOf(state)?.word ?? state}${namesEnvironment(verdict) ? where : ''}`;
-  if (region === undefined) return words;
+  if (region === undefined) return words + remarkOnChecks(verdict);
   if (state === 'failed_over') return `${words} to the region ${region}`;
   return state === 'draining' ? `${words}, and up in the region ${region}` : `${words} in the region ${region}`;
+}
+
+/** The word "up" alone would vouch for instances that nothing observes. */
+function remarkOnChecks({ state, serving, not_checked }: EnvironmentVerdict): string {
+  if (state !== 'up' || !not_checked) return '';
+  return not_checked < serving ? ` (${not_checked} of ${serving} ${notChecked})` : ` (${notChecked})`;
 }
 
 /** Returns whether the words of a verdict are about only one of the service's environments. */
@@ -313,14 +322,18 @@ export function startingText({ starting, starting_version, served_before }: Envi
 export function servingText({
   serving,
   served_before: usual,
-}: Pick<EnvironmentVerdict, 'serving' | 'served_before'>): string {
+  not_checked,
+}: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'not_checked'>): string {
   if (usual === 1 && serving === 0) return 'its only instance is not serving';
   const instances = (usual ?? serving) === 1 ? 'instance' : 'instances';
-  return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? 'is' : 'are'} serving`;
+  const [one, several] = not_checked ? ['counts as', 'count as'] : ['is', 'are'];
+  return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? one : several} serving`;
 }
 
 /** Returns `servingText`, or a clause such as "2 of 3 instances fail calls from shop". It says nothing about other callers. */
-export function countClause(counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'failing_calls'>): string {
+export function countClause(
+  counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'not_checked' | 'failing_calls'>,
+): string {
   const { serving, served_before, failing_calls } = counts;
   const failing = countFailing(counts);
   if (failing === 0) return servingText(counts);

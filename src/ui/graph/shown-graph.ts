@@ -86,7 +86,8 @@ export function servicesOf(
         instances > 0 &&
         failingCount(service) === 0 &&
         shareText(service, instances + (problem?.instances_expired ?? 0));
-      const state = verdict.state === 'up' && counts ? counts : [text, counts].filter(Boolean).join(', ');
+      const isPlain = verdict.state === 'up' && !verdict.not_checked;
+      const state = isPlain && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);
       return [
         name,

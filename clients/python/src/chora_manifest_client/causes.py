@@ -21,6 +21,8 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     """Whether a service is up in one environment."""
 
     environment: str
+    #: Number of serving instances that have neither heartbeats nor a check of their own.
+    not_checked: int
     #: The minimum of serving instances, if the service declares one.
     min_up: int
     #: True if the instances name no environment, and only count as production.

@@ -49,7 +49,12 @@ class Check(_CheckBase, CheckSettings, total=False):
     """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
 
 
-class CheckRecord(_CheckBase, _CheckOptions):
+class _OptionalOfCheckRecord(TypedDict, total=False):
+    #: The check was defined for the node of the instance. Absent otherwise.
+    of_node: bool
+
+
+class CheckRecord(_CheckBase, _CheckOptions, _OptionalOfCheckRecord):
     """A health check and its result. ``status`` is ``passing``, ``warning``, ``critical`` or ``unknown``."""
 
     id: str
@@ -268,6 +273,8 @@ class _OptionalOfOverview(TypedDict, total=False):
     vanished_services_total: int
     #: Number of instances that the problems and the vanished services lack, and that are no longer registered.
     instances_lost: int
+    #: The number of serving ``instances`` that nothing checks, at most 10 of their ``services``, and ``services_total``.
+    not_checked: Dict[str, Any]
 
 
 class Overview(_OptionalOfOverview):

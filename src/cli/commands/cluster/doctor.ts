@@ -8,8 +8,7 @@ import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
 import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';
-import { metaChecks } from '../../cluster/meta-checks.ts';
-import { nameChecks } from '../../cluster/name-checks.ts';
+import { checkServices } from '../../cluster/service-checks.ts';
 import { addConnectionOptions, type ConnectionFlags, readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -61,7 +60,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
   const findings = checksOf(all, isThroughAgent);
   const asked = all.verified.find(({ status }) => status?.leader);
-  if (asked) findings.push(...(await metaChecks(apiAt(asked), timeoutMs)), ...(await nameChecks(apiAt(asked))));
+  if (asked) findings.push(...(await checkServices(asked, apiAt(asked), timeoutMs)));
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');

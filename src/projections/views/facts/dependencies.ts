@@ -37,7 +37,7 @@ export function* findingDependencyFacts(
     outages.push(...ended);
     const words =
       troubleText(verdict, whole, direct.has(name)) ||
-      (direct.has(name) && ended.length === 0 && recentFailureText(scene, name, verdict));
+      (direct.has(name) && ended.length === 0 && describeDoubt(scene, name, verdict));
     const isKnown =
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
     if (words && !isKnown) append(namesByWords, words, name);
@@ -62,6 +62,12 @@ function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefin
   for (const { registration } of latest ? [] : (listed?.headers() ?? []))
     if (covers(registration.metadata.environment)) return registration.metadata;
   return latest;
+}
+
+/** A dependency that is up can still be the cause, if it has just failed, or if nothing would notice its failure. */
+function describeDoubt(scene: Scene, name: string, verdict: Verdict): string | null {
+  const mayBeDown = scene.verdict.needs_attention && verdict.not_checked !== undefined;
+  return recentFailureText(scene, name, verdict) ?? (mayBeDown ? verdictText(verdict) : null);
 }
 
 function recentFailureText({ rosters, nowMs }: Scene, name: string, verdict: Verdict): string | null {

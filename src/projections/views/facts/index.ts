@@ -31,6 +31,7 @@ import { beginningsOf, findingForeignChanges, findingMoveAway, findingOwnChanges
 import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts } from './instances.ts';
+import { findingNotChecked } from './not-checked.ts';
 import { maxReasons } from './reasons.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
@@ -96,6 +97,7 @@ export class Facts {
     const minimum = yield* describingMinimum(service, listed, verdict, roster);
     const facts: FoundFact[] = [
       ...own,
+      ...(yield* findingNotChecked(scene)),
       ...(yield* findingRelease(scene, own)),
       ...(yield* findingOwnChanges(scene, own)),
       ...(yield* this.listingChanges(others, verdict, beginningsOf(own))),

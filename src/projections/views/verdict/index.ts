@@ -204,6 +204,7 @@ export class Verdicts {
       needs_attention: needsAttention,
       ...fields,
       serving,
+      ...(tally.notChecked > 0 && { not_checked: tally.notChecked }),
       ...(yield* this.#describing(shortage, listed, serving)),
       ...(minUp > 0 && { min_up: minUp, ...(counting !== serving && { counting }) }),
       ...(drained && { drained }),

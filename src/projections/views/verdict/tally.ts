@@ -16,9 +16,12 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
+import { isRowNotChecked } from './not-checked.ts';
 
 export interface Tally {
   serving: number;
+  /** The serving instances that have neither heartbeats nor a check of their own. */
+  notChecked: number;
   /** The instances that are up, and drain. */
   draining: number;
   /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
@@ -56,6 +59,7 @@ const cache = new WeakMap<ListedService, { revision: number; size: number; talli
 export function emptyTally(): Tally {
   return {
     serving: 0,
+    notChecked: 0,
     draining: 0,
     unknown: 0,
     terminating: 0,
@@ -176,6 +180,7 @@ function count(instance: Row, tally: Tally, tightest: Tightest): void {
   // The status of the cluster reports the members that drain or have restarted.
   if (serves || (name === membersService && !hasFailed)) {
     tally.serving++;
+    if (isRowNotChecked(registration)) tally.notChecked++;
     return;
   }
   if (maintenance?.draining) {

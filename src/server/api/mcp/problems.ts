@@ -1,4 +1,5 @@
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
+import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { Consistency } from '../../../shared/model/service.ts';
 import { servingOf } from '../../../shared/model/verdict.ts';
@@ -40,6 +41,9 @@ export async function readProblems(reader: McpReader, consistency: Consistency):
       vanished_services: value.vanished_services.map(({ text }) => cut(text, maxNoteCharacters)),
     }),
     ...(value.service_notes && { service_notes: value.service_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
+    ...(value.not_checked && {
+      not_checked: `${describeNotChecked(value.not_checked)}: ${nameNotChecked(value.not_checked)}.`,
+    }),
     ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),

@@ -6,6 +6,7 @@
 import semver from 'semver';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { McpTool } from '../../../shared/model/checks/mcp-findings.ts';
+import { isNotChecked, noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import type { InstanceRecord, Metadata, WatchedRecord } from '../../../shared/model/records.ts';
 import { isServing, isTakenAsUp } from '../../../shared/model/traffic.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
@@ -48,6 +49,7 @@ export function instanceOf(record: InstanceRecord): ToolOutput {
     id,
     version: cutName(version),
     status,
+    not_checked: isNotChecked(record) || undefined,
     presumed: record.presumed,
     draining,
     // A candidate that does not lead has `leader: false`, so an agent can also see that a service has no leader.
@@ -142,6 +144,7 @@ function instanceFields(instances: readonly InstanceRecord[]): ToolOutput {
 /** @param instances sorted with the healthy instances first */
 export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord[]], toolQuery: ToolQuery): ToolOutput {
   const { name, metadata } = instances.find((each) => isTakenAsUp(each) && each.metadata.mcp_tools) ?? instances[0];
+  const isUndeclared = instances.some(isNotChecked) && !instances.some((each) => each.metadata.dependencies?.length);
   return {
     service: name,
     description: cut(descriptionIn(metadata)),
@@ -150,6 +153,7 @@ export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord
     ...versionsOf(instances),
     ...listOf('tags', metadata.tags ?? [], cutName),
     ...listOf('dependencies', metadata.dependencies ?? [], cutName),
+    ...(isUndeclared && { dependencies_note: noneDeclared }),
     ...toolPage(metadata, toolQuery),
   };
 }

@@ -179,6 +179,7 @@ export const tools: readonly AgentTool[] = [
           direct,
           owner: ownerOf(name),
         })),
+        ...(found.length === 0 && { hint: 'No service declares that it needs this one. Others may still call it.' }),
       };
     },
   ),

@@ -12,6 +12,8 @@ export const serviceFactKinds = [
   'calls',
   /** Instances serve with a warning of a check. */
   'warning',
+  /** Instances count as serving, although they have neither heartbeats nor a check of their own. */
+  'not_checked',
   /** Instances have failed or restarted recently, and serve again or were replaced. */
   'restart',
   'release',

@@ -64,7 +64,7 @@ const readOnly = z.unknown().meta({ readOnly: true, description: 'Ignored.' });
 
 const checkBody = z
   .strictObject(
-    { ...checkFields, ...secretFields, status: readOnly, output: readOnly, since: readOnly },
+    { ...checkFields, ...secretFields, status: readOnly, output: readOnly, since: readOnly, of_node: readOnly },
     objectError('must be an object such as {"type": "tcp"}'),
   )
   .partial()

@@ -81,6 +81,8 @@ export interface ProbeResult extends CheckResult {
 export interface CheckRecord extends Omit<Check, 'headers' | 'body'>, CheckResult {
   /** When the check got its current status. */
   readonly since: string;
+  /** True for a check that was defined for the instance's node. The agent's `serfHealth` does not have this field. */
+  readonly of_node?: boolean | undefined;
 }
 
 /** What the registry knows of one check. */

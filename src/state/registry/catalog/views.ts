@@ -2,6 +2,7 @@ import { memoize } from '../../../shared/base/memoize.ts';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
 import type { CheckRecord } from '../../../shared/model/checks/checks.ts';
+import { isCheckOfNode } from '../../../shared/model/compat.ts';
 import { consulNameOf } from '../../../shared/model/consul/spellings.ts';
 import type { Instance } from '../../../shared/model/machine.ts';
 import { shownOf } from '../../../shared/model/maintenance.ts';
@@ -81,6 +82,7 @@ function checkRecordsOf({ registration, checks = [] }: Instance): CheckRecord[] 
     const check = registration.checks?.[position];
     if (!check) return [];
     const { headers: _headers, body: _body, ...shown } = check;
-    return { ...shown, status, output, since: formatTimestamp(sinceMs) };
+    const record = { ...shown, status, output, since: formatTimestamp(sinceMs) };
+    return isCheckOfNode(registration, position) ? { ...record, of_node: true } : record;
   });
 }

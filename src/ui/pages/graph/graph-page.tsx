@@ -157,10 +157,12 @@ interface HeadlineProps extends Pick<GraphProps, 'graph' | 'problems'> {
   readonly shown: ReadonlyMap<string, GraphService>;
 }
 
-function Headline({ graph: { services, startup_order, cycles }, problems, shown }: HeadlineProps) {
+function Headline({ graph: { services, edges, startup_order, cycles }, problems, shown }: HeadlineProps) {
   const [cycle = []] = cycles;
   const start = services.length === 1 ? 'starts' : 'start';
-  const steps = `${counted(services.length, 'service')} ${start} in ${counted(startup_order.length, 'step')}.`;
+  const order = `${start} in ${counted(startup_order.length, 'step')}`;
+  const undeclared = `${services.length === 1 ? 'declares' : 'declare'} no dependencies`;
+  const steps = `${counted(services.length, 'service')} ${edges.length > 0 ? order : undeclared}.`;
   return (
     <PageTitle showsAge headline={hasOutages(problems) ? <Outages problems={problems} linkOf={linkToSelect} /> : steps}>
       {hasOutages(problems) && steps}
@@ -299,7 +301,7 @@ function OutageText({ outage: { name, dependents, dependencies }, isMissing, pro
   return (
     <>
       {dependents.length === 0 ? (
-        <>No other service needs {title}.</>
+        <>No service declares that it needs {title}.</>
       ) : (
         <>
           Without {title}:{' '}
@@ -308,7 +310,7 @@ function OutageText({ outage: { name, dependents, dependencies }, isMissing, pro
       )}{' '}
       {!isMissing &&
         (dependencies.length === 0 ? (
-          `${name} needs no other service.`
+          `${name} declares no dependencies.`
         ) : (
           <>
             {name} needs <Related services={dependencies} />.

@@ -1,7 +1,9 @@
+import { addCheckAdvice, describeNotChecked, type NotChecked } from '../../../shared/model/checks/not-checked.ts';
 import type { Overview, ServiceNote } from '../../../shared/model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { reportText } from '../../parts/report-text.tsx';
+import { Links } from '../../parts/short-name.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
@@ -15,7 +17,7 @@ export function Notes({ overview }: { readonly overview: Overview }) {
   // The facts of a service already have its drains.
   const told = new Set(overview.problems.flatMap(({ service, facts }) => (facts ? service : [])));
   const drains = drained_instances.filter(({ service }) => !told.has(service));
-  if (drained_nodes.length + drains.length + service_notes.length + hidden === 0) return null;
+  if (drained_nodes.length + drains.length + service_notes.length + hidden === 0 && !overview.not_checked) return null;
   return (
     <section>
       <div class="heading">
@@ -38,9 +40,20 @@ export function Notes({ overview }: { readonly overview: Overview }) {
             <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
           </li>
         ))}
+        {overview.not_checked && <NotCheckedNote found={overview.not_checked} />}
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}
       </ul>
     </section>
+  );
+}
+
+function NotCheckedNote({ found }: { readonly found: NotChecked }) {
+  const more = found.services_total - found.services.length;
+  return (
+    <li>
+      {describeNotChecked(found)}: <Links page="services" names={found.services} />
+      {more > 0 && ` and ${count(more)} more`}. {addCheckAdvice}
+    </li>
   );
 }
 

@@ -139,6 +139,9 @@ function Statement({ status, overview }: HeadlineProps) {
   if (overview.node_problems) return <NodeAttention overview={overview} />;
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
+  const notChecked = overview.not_checked?.services_total;
+  if (notChecked)
+    return `No problem is known, but ${counted(notChecked, 'service')} ${notChecked === 1 ? 'is' : 'are'} not checked.`;
   // After a new cluster began, or with a short history, the registry can have missed failures.
   const isComplete = hasLeader.value && replacedClusters.value === 0 && !overview.failures_known_since;
   return isComplete && instances > 0 ? 'All services are up.' : 'No problem is known.';

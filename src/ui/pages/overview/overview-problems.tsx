@@ -297,7 +297,7 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
 function Impact({ problem }: { readonly problem: Problem }) {
   const { dependents, dependents_total: total } = problem;
   const { broken, atRisk } = impactOf(problem);
-  if (total + broken.length + atRisk.length === 0) return <>No other service needs it.</>;
+  if (total + broken.length + atRisk.length === 0) return <>No service declares that it needs it.</>;
   const others = total - dependents.length;
   return (
     <>

@@ -24,6 +24,8 @@ export function servingSentence(overview: Overview, isCurrent: boolean): string 
   const { instances, instances_up, instances_serving: serving = instances_up } = overview;
   const [is, are] = isCurrent ? ['is', 'are'] : ['was', 'were'];
   if (instances === 0) return 'No instances are registered.';
+  if (overview.not_checked)
+    return `${count(serving)} of ${counted(instances, 'instance')} ${isCurrent ? 'count' : 'counted'} as serving.`;
   if (serving < instances)
     return `${count(serving)} of ${counted(instances, 'instance')} ${serving === 1 ? is : are} serving.`;
   return instances === 1 ? `The only instance ${is} serving.` : `All ${count(instances)} instances ${are} serving.`;

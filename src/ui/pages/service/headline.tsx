@@ -29,7 +29,7 @@ export function Headline({ summary, problem, graph }: HeadlineProps) {
       {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
       {versionsText(summary.versions.filter(statedVersion))}
       {dependents > 0 && `Needed by ${counted(dependents, 'service')}.`}
-      {dependents === 0 && !verdict.failing_calls && 'Not needed by other services.'}
+      {dependents === 0 && !verdict.failing_calls && 'No service declares that it needs it.'}
     </PageTitle>
   );
 }
@@ -51,6 +51,7 @@ function countsOf(summary: ServiceSummary): string {
   return countClause({
     serving,
     served_before: usual > serving ? usual : undefined,
+    not_checked: verdict?.not_checked,
     failing_calls: verdict?.failing_calls,
   });
 }

@@ -1,6 +1,6 @@
 import { type ComponentChildren, Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
+import { hasOwnHeartbeats, isNotChecked, listOwnChecks, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { fieldsOf } from '../../../shared/model/differences.ts';
 import { defaultWeight } from '../../../shared/model/maintenance.ts';
 import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
@@ -141,7 +141,7 @@ export function Instances(props: InstancesProps) {
             {hasWeights && <th class="number">Weight</th>}
             <th class="number wide registered">Registered</th>
             <th class="wide remaining">{common ? <Scale ttl={common} /> : titleOfUpkeep(instances)}</th>
-            <th class="number">{instances.every(needsHeartbeats) ? 'Heartbeat' : 'Health'}</th>
+            <th class="number">{instances.every(hasOwnHeartbeats) ? 'Heartbeat' : 'Health'}</th>
           </tr>
         </thead>
         <tbody {...events}>
@@ -257,7 +257,7 @@ function Row(props: RowProps) {
           <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>
             {presumptionTexts[presumed]}
           </span>
-        ) : needsHeartbeats(instance) ? (
+        ) : hasOwnHeartbeats(instance) ? (
           <Heartbeat instance={lease.instance} />
         ) : (
           <Health instance={instance} />
@@ -275,18 +275,20 @@ function Role({ instance: { leader, candidate } }: { readonly instance: Instance
 }
 
 /** Shows the source or the types of the checks of an instance that has no lease to draw. */
-function Upkeep({ instance: { checks, source } }: Pick<RowProps, 'instance'>) {
+function Upkeep({ instance }: Pick<RowProps, 'instance'>) {
+  const { source } = instance;
   if (source !== undefined) return <a href={linkTo('cluster')}>source {source}</a>;
-  return <span class="soft">{[...new Set(checks?.map(({ type }) => type))].join(', ') || 'none'}</span>;
+  return <span class="soft">{[...new Set(listOwnChecks(instance).map(({ type }) => type))].join(', ') || 'none'}</span>;
 }
 
 /**
- * Shows the health of an instance that needs no heartbeats: the status that its source gave it, its worst check result,
- * or "permanent" if it has neither.
+ * Shows the health of an instance without heartbeats of its own: the status that its source gave it, or its worst check
+ * result. A passing check of its node says nothing about the instance.
  */
 function Health({ instance }: Pick<RowProps, 'instance'>) {
   if (instance.source) return <span class={instance.status === 'up' ? '' : 'warn'}>{instance.status}</span>;
-  const status = worstCheck(instance)?.status ?? 'permanent';
+  const status = worstCheck(instance)?.status ?? 'passing';
+  if (status === 'passing' && isNotChecked(instance)) return <span class="soft">{notChecked}</span>;
   return <span class={status === 'critical' ? 'bad' : status === 'warning' ? 'warn' : ''}>{status}</span>;
 }
 

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
+import { noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../shared/model/dependencies.ts';
 import { minUpProblem } from '../../../shared/model/drains/minimum-texts.ts';
 import { isFurther } from '../../../shared/model/environment-names.ts';
@@ -376,7 +377,7 @@ function Related({ title, services, children }: RelatedProps) {
     <div>
       <h3 class="soft">{title}</h3>
       <ul ref={list}>
-        {services.length === 0 && <li>none</li>}
+        {services.length === 0 && <li>{noneDeclared}</li>}
         {services.slice(0, services.length - hidden).map((service) => (
           <RelatedItem key={service.name} service={service} problem={problemOf(service.name)} />
         ))}

@@ -33,7 +33,9 @@ async function registryWith(instances: Readonly<Record<string, Environment>>) {
 
 test('list and watch show the further environments, and get and wait only if they name one', async () => {
   const { command } = await registryWith({ 'db/s': 'staging', 'db/pr': preview, 'web/qa': 'staging-qa' });
-  expect((await command('list db')).out).toMatch(/ENVIRONMENT\ndb +pr .* pr-12-on-staging\ndb +s .* staging\n$/);
+  expect((await command('list db')).out).toMatch(
+    /ENVIRONMENT .*\ndb +pr .* pr-12-on-staging .*\ndb +s .* staging .*\n$/,
+  );
   expect((await command('list db --environment staging')).out).not.toContain('ENVIRONMENT');
   expect((await command('list db web --include-environment staging-qa -o name')).out).toBe('db/s\nweb/qa\n');
   const signals = new EventEmitter();

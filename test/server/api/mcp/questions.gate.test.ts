@@ -92,7 +92,12 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
         problem: 'missing',
         description: 'Keeps the books',
       },
-      { service: 'billing', status: 'up', description: 'Charges cards and refunds payments' },
+      {
+        service: 'billing',
+        status: 'up',
+        verdict: 'up (not checked)',
+        description: 'Charges cards and refunds payments',
+      },
     ]);
   });
 
@@ -119,7 +124,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     const result = await ask('get_service', { service: 'checkout' });
     expect(result).toMatchObject({
       dependencies: ['billing', 'polyglot'],
-      dependency_status: { billing: 'up', polyglot: 'down' },
+      dependency_status: { billing: 'up (not checked)', polyglot: 'down' },
       instances_omitted: 3,
     });
     expect(result.dependencies_down).toContainEqual({

@@ -87,6 +87,7 @@ const inOneEnvironment = {
   environment: longEnvironmentName.optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
   failed: count.describe('Local instances that are unhealthy, or that were lost and whose places are still vacant.'),
+  not_checked: count.optional().describe('Serving instances that have neither heartbeats nor a check of their own.'),
   min_up: count.optional().describe('The minimum of serving instances, if the service declares one in its metadata.'),
   environment_assumed: z
     .boolean()

@@ -68,7 +68,7 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
 
 function dependentsText(graph: DependencyGraph, name: string): string {
   const all = related(graph, name, 'dependents', true);
-  if (all.length === 0) return `No registered service depends on ${name}.`;
+  if (all.length === 0) return `No service declares that it needs ${name}.`;
   const direct = all.filter((service) => service.direct).map((service) => service.name);
   const more = direct.length > shownDependents ? ` and ${count(direct.length - shownDependents)} more` : '';
   const indirect = all.length - direct.length;

@@ -62,6 +62,7 @@ const check = fieldsOf<CheckRecord>()({
   status: z.enum(checkStatuses).describe('unknown: no member has a result.'),
   output: z.string().describe('The status or error that the last probe got.'),
   since: timestamp.describe('When the check got its status.'),
+  of_node: z.boolean().optional().describe('True for a check that was defined for the node of the instance.'),
 }).describe('A health check and its result.');
 
 /** A response has these fields in the same form as a registration, except that each check also has its result. */

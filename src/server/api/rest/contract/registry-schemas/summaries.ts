@@ -1,6 +1,7 @@
 /** The schemas of the reads that summarise the whole registry: the catalog, the search and the overview. */
 
 import { z } from 'zod';
+import type { NotChecked } from '../../../../../shared/model/checks/not-checked.ts';
 import { type NodeProblem, nodeProblemKinds } from '../../../../../shared/model/nodes/node-problems.ts';
 import type {
   DrainedNode,
@@ -207,6 +208,13 @@ export const overview = fieldsOf<Overview>()({
     .describe(
       'Instances that the problems and the vanished services lack, and that are not listed. Absent if there is none.',
     ),
+  not_checked: fieldsOf<NotChecked>()({
+    instances: count,
+    services: z.array(z.string()).describe('The first 10 of their services by name.'),
+    services_total: count,
+  })
+    .optional()
+    .describe('Serving instances that have neither heartbeats nor a check of their own. Absent if there is none.'),
   minimum_notes: z
     .array(serviceNote)
     .optional()

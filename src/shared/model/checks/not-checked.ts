@@ -1,0 +1,60 @@
+/**
+ * Decides whether anything observes the process of an instance. If nothing does, the instance stays up after its process has
+ * ended, and every report calls it "not checked". This never changes a status (docs/why.md).
+ */
+
+import { agentCheckId, standsForNodes } from '../nodes/nodes.ts';
+import type { InstanceRecord } from '../records.ts';
+import { type CheckRecord, needsHeartbeats } from './checks.ts';
+
+export const notChecked = 'not checked';
+
+/** Reports use these words for an empty list of dependencies, because a program need not declare what it calls. */
+export const noneDeclared = 'none declared';
+
+type KnownCheck = Pick<CheckRecord, 'id' | 'type' | 'of_node'>;
+
+interface Observed<Each extends KnownCheck = KnownCheck> extends Pick<InstanceRecord, 'name' | 'permanent' | 'source'> {
+  readonly checks?: readonly Each[] | undefined;
+}
+
+/** The instances outside the previews that serve although nothing checks them. */
+export interface NotChecked {
+  readonly instances: number;
+  /** The list has the first 10 of their services by name. */
+  readonly services: readonly string[];
+  readonly services_total: number;
+}
+
+/** Returns the checks of an instance without the heartbeats of its host agent, and without the checks of its node. */
+export function listOwnChecks<Each extends KnownCheck>({ name, checks = [] }: Observed<Each>): readonly Each[] {
+  if (standsForNodes(name)) return checks;
+  return checks.filter(({ id, type, of_node }) => !of_node && !(id === agentCheckId && type === 'ttl'));
+}
+
+/** Whether `last_heartbeat` comes from the instance itself, and not from its host agent. */
+export function hasOwnHeartbeats(instance: Observed): boolean {
+  if (!instance.checks?.length) return needsHeartbeats(instance);
+  return listOwnChecks(instance).some(({ type }) => type === 'ttl');
+}
+
+/** A source reports on its instances, and nodes have reports of their own, so both count as checked. */
+export function isNotChecked(instance: Observed): boolean {
+  if (instance.source !== undefined || standsForNodes(instance.name)) return false;
+  return listOwnChecks(instance).length === 0 && !hasOwnHeartbeats(instance);
+}
+
+/** Names the services, as in "db, mail and 3 more". */
+export function nameNotChecked({ services, services_total }: NotChecked): string {
+  const more = services_total - services.length;
+  return services.join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+/** Returns the sentence with which reports on all services say what the missing checks mean. */
+export function describeNotChecked({ instances }: Pick<NotChecked, 'instances'>): string {
+  return instances === 1
+    ? `1 instance is ${notChecked}, so it stays up even if its process has ended`
+    : `${instances} instances are ${notChecked}, so they stay up even if their processes have ended`;
+}
+
+export const addCheckAdvice = 'Add a check to the registration, or set service_defaults at the host agent.';
