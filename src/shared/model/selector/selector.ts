@@ -187,11 +187,20 @@ export function matcherOf(selector: Selector, context: SelectorContext): Matcher
       ? exactMatcherOf(withEnvironment(selector, environment), context)
       : exactMatcherOf(selector, { ...context, defaultEnvironment: environment });
   const [inPreview, inBase] = [matcherIn(preview), matcherIn(base)];
-  const running = new Set<string>();
-  for (const { registration } of context.instances) {
-    if (registration.metadata.environment === preview) running.add(registration.name);
-  }
-  return (instance) => (running.has(instance.registration.name) ? inPreview : inBase)(instance);
+  const [ofPreview, ofBase] = [servicesIn(preview, context.instances), servicesIn(base, context.instances)];
+  // As for a client in the preview, the instances without an environment come last, unless a label names an environment.
+  const skipsUnplaced = !selector.preview && selector.environments.length === 0;
+  return (instance) => {
+    const { name, metadata } = instance.registration;
+    const isSkipped = skipsUnplaced && metadata.environment === undefined && (ofPreview.has(name) || ofBase.has(name));
+    return !isSkipped && (ofPreview.has(name) ? inPreview : inBase)(instance);
+  };
+}
+
+/** Returns the names of the services that have any instance in an environment. */
+function servicesIn(environment: Environment, instances: readonly Instance[]): Set<string> {
+  const placed = instances.filter(({ registration }) => registration.metadata.environment === environment);
+  return new Set(placed.map(({ registration }) => registration.name));
 }
 
 function withEnvironment(selector: Selector, environment: Environment): Selector {
