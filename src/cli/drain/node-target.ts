@@ -195,9 +195,10 @@ export class NodeTarget implements RestartTarget {
     return this.#before.some((each) => isNodeInstance(each) && (each.draining || each.status !== 'up'));
   }
 
-  /** The instances that must return. One that was out of use or broken for its own reasons is not awaited. */
+  /** The instances that must return. A preview is not awaited, nor is an instance that was out of use or broken before. */
   get #awaited(): readonly InstanceRecord[] {
-    return this.#before.filter((each) => this.#isRepair || (!each.draining && each.status !== 'unhealthy'));
+    const needed = this.#before.filter((each) => isNodeInstance(each) || !isPreview(environmentOf(each)));
+    return needed.filter((each) => this.#isRepair || (!each.draining && each.status !== 'unhealthy'));
   }
 
   async obstacle(): Promise<string | null> {

@@ -18,12 +18,13 @@ import type {
   SetNodeMaintenanceCommand,
 } from '../../shared/model/machine.ts';
 import { inService } from '../../shared/model/maintenance.ts';
-import type { DrainGuard, MaintenanceResult } from '../../shared/model/records.ts';
+import type { DrainGuard, MaintenanceResult, Registration } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
 import { asLogged } from '../../state/registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../state/registry/drains/drains.ts';
 import { attemptsLevel, guardLevel, runsLevel } from '../../state/registry/levels.ts';
+import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
@@ -170,14 +171,16 @@ export class GuardedDrains {
     throw new RegistryError('forbidden', message);
   }
 
-  /** @throws RegistryError unless the caller may change every instance of the node */
+  /** @throws RegistryError unless the caller may change every instance of the node, apart from those of previews */
   #servicesOf(node: string, options: NodeMaintenanceOptions): SetNodeMaintenanceCommand['services'] {
     const services = new Map<string, readonly string[] | undefined>();
-    for (const registration of instancesOfNode(this.#context.state.catalog, node, options.isOfAgent)) {
-      const environments = options.limitsFor?.(registration) ?? options.environments;
-      const crossing = environments && crossingOf(environments, registration);
-      if (crossing) throw outsideEnvironments(registration, crossing, environments);
-      services.set(registration.name, environments);
+    const { catalog, position } = this.#context.state;
+    for (const registration of instancesOfNode(catalog, node, options.isOfAgent)) {
+      try {
+        services.set(registration.name, environmentsFor(registration, options));
+      } catch (error) {
+        if (!(error instanceof RegistryError && yieldsToNode(registration, position.featureLevel))) throw error;
+      }
     }
     if (services.size === 0) throw unknownNode(node);
     if (services.size > maxServicesOfNode) {
@@ -186,6 +189,17 @@ export class GuardedDrains {
     }
     return [...services].map(([name, environments]) => ({ name, environments }));
   }
+}
+
+/**
+ * Returns the environments to which the caller is limited for the service of an instance.
+ * @throws RegistryError if the caller must not change the instance
+ */
+function environmentsFor(registration: Registration, options: NodeMaintenanceOptions): readonly string[] | undefined {
+  const environments = options.limitsFor?.(registration) ?? options.environments;
+  const crossing = environments && crossingOf(environments, registration);
+  if (crossing) throw outsideEnvironments(registration, crossing, environments);
+  return environments;
 }
 
 /**

@@ -13,6 +13,8 @@ export const maxFurtherEnvironments = 100;
 export type EnvironmentRefusal = InstanceKey &
   (
     | { readonly cause: 'too-many-environments' }
+    /** The instance is a preview's, and an instance outside the previews still needs the id although it is not listed. */
+    | { readonly cause: 'reserved-id' }
     /** `listed` is the environment of the listed instance with this id, or `null` if that instance has none. */
     | { readonly cause: 'other-environment'; readonly listed: string | null }
   );
@@ -44,6 +46,10 @@ export function environmentRefusalError(refusal: EnvironmentRefusal): RegistryEr
   if (refusal.cause === 'too-many-environments') {
     const message = `The service '${name}' already runs in ${maxFurtherEnvironments} further environments, which is the limit. End one that is no longer needed, for example with "chora-manifest deregister --environment NAME --all".`;
     return new RegistryError('rate_limit_exceeded', message, { retryAfterSeconds: 10 });
+  }
+  if (refusal.cause === 'reserved-id') {
+    const message = `The id '${id}' of service '${name}' is reserved for an instance outside the previews, for example during its restart. Give the preview's instance another id.`;
+    return new RegistryError('validation_error', message, { field: 'id' });
   }
   const place = refusal.listed === null ? 'without an environment' : `in ${refusal.listed}`;
   const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to your environment, because one of the two is a further environment. Give your instance another id, or deregister the listed one first.`;

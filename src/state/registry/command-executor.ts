@@ -65,6 +65,7 @@ import { Copies } from './sources/copies.ts';
 import { SourceTable } from './sources/source-table.ts';
 import { refusalOfTakenName } from './taken-node-names.ts';
 import { TokenTable } from './token-table.ts';
+import { lostIdReason } from './yielding-previews.ts';
 
 /** A read-only view of the counters and clocks of the state machine. */
 export type Position = Readonly<
@@ -141,7 +142,14 @@ export class CommandExecutor<Reader = unknown> {
     });
     this.#supportedLevel = supportedLevel;
     const { copies, keys, locks } = this;
-    this.sources = new SourceTable({ counters: this, catalog, copies, tombstones, record: this.#record.bind(this) });
+    this.sources = new SourceTable({
+      counters: this,
+      catalog,
+      copies,
+      tombstones,
+      record: this.#record.bind(this),
+      removePreview: this.removePreview.bind(this),
+    });
     this.elections = new Elections(catalog, {
       entryIndex: () => this.entryIndex,
       leaseMs: () => this.leaseMs,
@@ -156,7 +164,8 @@ export class CommandExecutor<Reader = unknown> {
       },
     });
     const { drains } = this.#instances;
-    this.#nodes = new NodeBoundary({ catalog, copies, tombstones, drains, keys, locks, elections: this.elections });
+    const { elections } = this;
+    this.#nodes = new NodeBoundary({ position: this, catalog, copies, tombstones, drains, keys, locks, elections });
   }
 
   /**
@@ -178,7 +187,8 @@ export class CommandExecutor<Reader = unknown> {
     const limit = nodeLimitOf(command);
     const crossing = limit && this.#nodes.crossingOf(command, limit);
     if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
-    const refusal = refusalAtBoundary(command, this.#catalog, this.copies) ?? this.sources.refusalOf(command);
+    const refusal =
+      refusalAtBoundary(command, this.#catalog, this.copies, this.featureLevel) ?? this.sources.refusalOf(command);
     if (refusal) return refusal;
     switch (command.type) {
       case 'register':
@@ -249,6 +259,14 @@ export class CommandExecutor<Reader = unknown> {
           ? this.nodeInvitations.execute(command, this.wallMs)
           : { type: 'done' };
     }
+  }
+
+  /** Removes the local instance of a preview whose id goes to another environment. It leaves nothing under that id. */
+  removePreview(instance: Instance): void {
+    this.#reason = lostIdReason;
+    if (instance.registration.source) this.sources.displace(instance, lostIdReason);
+    else this.#instances.removeWithoutRemains(instance);
+    this.#reason = undefined;
   }
 
   /** Only a token of the node itself can end the node's token, because the right to write is no right on tokens. */

@@ -3,6 +3,7 @@ import type { Command, CommandRefusal, InstanceCommand } from '../../shared/mode
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ClientCommand } from './command-rows.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
+import { yieldsToCommand } from './yielding-previews.ts';
 
 /**
  * The client commands that do not carry the environments of their caller, each with the reason. A new command fails to
@@ -46,12 +47,14 @@ export function refusalAtBoundary(
   command: Command,
   catalog: ReadonlyCatalog,
   copies: ReadonlyCopies,
+  featureLevel: number,
 ): CommandRefusal | null {
   if (!('within' in command) || command.within === undefined) return null;
   const after = command.type === 'register' ? command.registration : undefined;
   const { name, id } = command.type === 'register' ? command.registration : command;
   // A copy counts too, because a registration with its id would remove it.
   const listed = catalog.registrationOf(name, id) ?? copies.find(name, id)?.registration;
-  const crossing = crossingOf(command.within, listed, after);
+  const before = yieldsToCommand(listed, command, featureLevel) ? undefined : listed;
+  const crossing = crossingOf(command.within, before, after);
   return crossing && { type: 'refused', code: 'forbidden', details: crossing };
 }

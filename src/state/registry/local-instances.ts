@@ -11,6 +11,7 @@ import { displacesPreview } from '../../shared/model/environment-refusals.ts';
 import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import type {
   CheckReport,
+  CommandRefusal,
   CommandResult,
   DeregisterCommand,
   ExpiryItem,
@@ -48,6 +49,7 @@ import { nodeOfRemains, remainsOf } from './drains/removed-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { refusalOfEnvironment } from './further-environments.ts';
 import { copiedDependenciesLevel, extendedChecksLevel, failedChecksLevel, serviceOrderLevel } from './levels.ts';
+import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionOf, presumptionWith, withPresumption } from './presumptions.ts';
@@ -55,6 +57,7 @@ import type { RoutineChanges } from './routine-changes.ts';
 import type { Copies } from './sources/copies.ts';
 import type { SourceTable } from './sources/source-table.ts';
 import { movedToProduction } from './stored-production.ts';
+import { refusalOfReservedId, yieldsTo, yieldsToCommand, yieldsToNode } from './yielding-previews.ts';
 
 /**
  * A command renews this many leases before it yields. The limit is a count because the state machine must not read a
@@ -71,10 +74,12 @@ export interface InstanceHost {
   readonly wallMs: number;
   readonly leaseMs: number;
   readonly locks: Pick<Locks, 'renew'>;
-  readonly copies: Pick<Copies, 'all'>;
+  readonly elections: Pick<Elections, 'handoversOf'>;
+  readonly copies: Pick<Copies, 'all' | 'find'>;
   readonly sources: Pick<SourceTable, 'displaceCopy'>;
   readonly routine: RoutineChanges;
   isLeaseOfLostData(leaseId: number, instance: Instance): boolean;
+  removePreview(instance: Instance): void;
 }
 
 /** Records the event for the change that produced the current revision. */
@@ -98,17 +103,19 @@ export class LocalInstances {
 
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   register(command: RegisterCommand): CommandResult {
-    const { registration, validateDependencies, updatesRevision, leaseId, within } = command;
+    const { registration, validateDependencies, updatesRevision, leaseId } = command;
     const { name, id, metadata } = registration;
-    const before = this.#catalog.find(name, id);
+    const holder = this.#catalog.find(name, id);
+    const preview = yieldsToCommand(holder?.registration, command, this.#host.featureLevel) ? holder : undefined;
+    const before = preview ? undefined : holder;
     if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
-    // The instance of a preview that loses its id passes nothing on, such as a drain or the results of checks.
+    // Below `yieldingPreviewsLevel`, a preview that loses its id is replaced, but passes on no drain and no results of checks.
     const earlier = displacesPreview(before?.registration.metadata.environment, metadata.environment)
       ? undefined
       : before;
     if (earlier && leaseId !== undefined && leaseId < earlier.leaseId) return leaseMismatch(earlier);
     const refusal =
-      (before ? null : this.drains.refusalOf(registration, within)) ?? refusalOfEnvironment(command, this.#catalog);
+      (before ? null : this.#refusalOfUnlistedId(command)) ?? refusalOfEnvironment(command, this.#catalog);
     if (refusal) return refusal;
     if (validateDependencies) {
       const copies = this.#host.featureLevel >= copiedDependenciesLevel ? [...this.#host.copies.all()] : [];
@@ -122,6 +129,8 @@ export class LocalInstances {
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
     if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
+    if (preview) this.#host.removePreview(preview);
+    else if (!before && this.#hasRemainsOfPreview(registration)) this.#tombstones.clear(name, id);
     const maintenance = this.drains.takeFor(registration, earlier, leaseId);
     if (before) this.#catalog.remove(before);
     else this.#host.sources.displaceCopy(name, id);
@@ -148,6 +157,24 @@ export class LocalInstances {
     this.#tombstones.clear(name, id);
     this.#announce(before ? 'updated' : 'registered', instance, before ?? null);
     return registered(instance, before === undefined);
+  }
+
+  #refusalOfUnlistedId({ registration, within }: RegisterCommand): CommandRefusal | null {
+    const details = refusalOfReservedId(registration, this.#host, this.#tombstones);
+    if (details) return { type: 'refused', code: 'environment_refused', details };
+    return this.#hasRemainsOfPreview(registration) ? null : this.drains.refusalOf(registration, within);
+  }
+
+  /** Whether a preview has left a drain or a weight under the id, which this registration discards. */
+  #hasRemainsOfPreview(registration: Registration): boolean {
+    const tombstone = this.#tombstones.find(registration.name, registration.id);
+    return yieldsTo(tombstone?.drain ?? tombstone?.kept, registration, this.#host.featureLevel);
+  }
+
+  /** Removes an instance whose id another instance takes in the same log entry. */
+  removeWithoutRemains(instance: Instance): void {
+    this.#remove(instance, 'deregistered');
+    this.#tombstones.clear(instance.registration.name, instance.registration.id);
   }
 
   /**
@@ -387,7 +414,10 @@ export class LocalInstances {
       ...nodeOfRemains(instance, this.#host.featureLevel),
       ...remainsOf(instance, cause, this.#host.featureLevel, reason),
     });
-    const departure = departureOf(instance, this.#host);
+    // A departure can refuse the drain of its node, and hide that of another environment's instance with the same id.
+    const departure = yieldsToNode(instance.registration, this.#host.featureLevel)
+      ? null
+      : departureOf(instance, this.#host);
     if (departure) this.#tombstones.addDeparture(departure);
     this.#host.revision++;
     this.#announce(cause, instance, instance);

@@ -13,7 +13,7 @@ import {
 } from '../../shared/model/access/node-limits.ts';
 import type { KeyEntry, KeyOperation } from '../../shared/model/keys/keys.ts';
 import { isOnTree, isWrite } from '../../shared/model/keys/transactions.ts';
-import type { Command, SetMaintenanceCommand } from '../../shared/model/machine.ts';
+import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/model/machine.ts';
 import { nodeNameOf, silentSince, standsForNodes } from '../../shared/model/nodes/nodes.ts';
 import { isHosted } from '../../shared/model/owners.ts';
 import type { Registration } from '../../shared/model/records.ts';
@@ -22,13 +22,16 @@ import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { nodeNamed } from './catalog/node-instances.ts';
 import type { InstanceDrains } from './drains/instance-drains.ts';
 import type { KeyStore } from './keys/key-store.ts';
+import { firstLevel } from './levels.ts';
 import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { Tombstones } from './memories.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
+import { type Holder, yieldsToCommand } from './yielding-previews.ts';
 
 interface State {
+  readonly position: { readonly featureLevel: number };
   readonly catalog: ReadonlyCatalog;
   readonly copies: ReadonlyCopies;
   readonly tombstones: Pick<Tombstones, 'find'>;
@@ -65,8 +68,9 @@ export function crossingToLiveNode(
   node: string,
   catalog: ReadonlyCatalog,
   sessions: ReadonlySessionTable,
+  featureLevel = firstLevel,
 ): NodeCrossing | null {
-  return firstOf(nodesChangedBy(command, catalog, sessions), (other) => {
+  return firstOf(nodesChangedBy(command, catalog, sessions, featureLevel), (other) => {
     if (other === undefined || other.toLowerCase() === node) return null;
     const holder = nodeNamed(catalog, other);
     const isAlive = holder && isHosted(holder.registration) && silentSince(holder) === undefined;
@@ -78,10 +82,14 @@ function nodesChangedBy(
   command: Command,
   catalog: ReadonlyCatalog,
   sessions: ReadonlySessionTable,
+  featureLevel: number,
 ): (string | undefined)[] {
   const nodesOf = (each: Registration | undefined) =>
     each ? [standsForNodes(each.name) ? nodeNameOf(each) : undefined, owningNodeOf(each)] : [];
-  const nodesOfListed = ({ name, id }: InstanceKey) => nodesOf(catalog.registrationOf(name, id));
+  const nodesOfListed = ({ name, id }: InstanceKey) => {
+    const listed = catalog.registrationOf(name, id);
+    return yieldsToCommand(listed, command, featureLevel) ? [] : nodesOf(listed);
+  };
   switch (command.type) {
     case 'register':
       return [...nodesOfListed(command.registration), ...nodesOf(command.registration)];
@@ -107,11 +115,12 @@ export class NodeBoundary {
   }
 
   crossingOf(command: Command, limit: NodeLimit): NodeCrossing | null {
-    const { catalog, locks, elections } = this.#state;
-    if (!limit.isOfToken) return crossingToLiveNode(command, limit.node, catalog, locks.sessions);
+    const { catalog, locks, elections, position } = this.#state;
+    if (!limit.isOfToken)
+      return crossingToLiveNode(command, limit.node, catalog, locks.sessions, position.featureLevel);
     switch (command.type) {
       case 'register':
-        return this.#ofRegistration(command.registration, limit);
+        return this.#ofRegistration(command, limit);
       case 'deregister':
       case 'set-check':
         return this.#ofInstance(command, limit);
@@ -144,24 +153,27 @@ export class NodeBoundary {
     }
   }
 
-  #ofRegistration(registration: Registration, limit: NodeLimit): NodeCrossing | null {
+  #ofRegistration(command: RegisterCommand, limit: NodeLimit): NodeCrossing | null {
+    const { registration } = command;
     const { name, id } = registration;
     const crossing =
       crossingTo(limit, 'instance', owningNodeOf(registration)) ??
       crossingTo(limit, 'instance', nodeNameOf(registration) ?? limit.node);
     if (crossing) return crossing;
-    const { catalog, copies, tombstones, elections } = this.#state;
+    const { catalog, copies, tombstones, elections, position } = this.#state;
     const listed = catalog.registrationOf(name, id);
     // An agent's ids follow from the name of its node, so nobody can block them by registering them first.
     if (isHosted(registration)) return listed && isHosted(listed) ? this.#ofInstance(listed, limit) : null;
     if (standsForNodes(name)) return { subject: 'instance', node: null };
+    const yields = (holder: Holder | undefined): boolean => yieldsToCommand(holder, command, position.featureLevel);
     // The id stays with its node during a handover, so that the former leader can confirm that it has stopped.
-    const ofHandover = firstOf(elections.handoversOf(registration), ({ node }) =>
-      crossingTo(limit, 'instance', node ?? limit.node),
-    );
+    const handovers = elections.handoversOf(registration).filter((each) => !yields(each));
+    const ofHandover = firstOf(handovers, ({ node }) => crossingTo(limit, 'instance', node ?? limit.node));
     if (ofHandover) return ofHandover;
+    const [holder, tombstone] = [listed ?? copies.find(name, id)?.registration, tombstones.find(name, id)];
+    if (yields(holder ?? tombstone?.drain ?? tombstone?.kept)) return null;
     // A program of no node can restart with the token of its node, and then gets its drain back.
-    const isTaken = listed ?? copies.find(name, id) ?? tombstones.find(name, id)?.node;
+    const isTaken = holder ?? tombstone?.node;
     return isTaken ? this.#ofInstance(registration, limit) : null;
   }
 

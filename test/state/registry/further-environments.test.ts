@@ -73,8 +73,6 @@ describe('a listed id', () => {
       machine.apply({ type: 'set-maintenance', name: 'billing', id: 'a', draining: true });
       const updatesRevision = machine.state.catalog.find('billing', 'a')?.revision;
       expect(machine.apply({ ...registering(environment), updatesRevision }).result.type).toBe('refused');
-      const limited = { ...registering(environment), within: ['production', 'staging', separate] };
-      expect(machine.apply(limited).result).toMatchObject({ code: 'forbidden' });
 
       expect(machine.apply({ ...registering(environment), leaseId: formerLease }).result.type).toBe('registered');
       for (const leaseId of [previewLease, undefined])

@@ -34,6 +34,11 @@ import type { Permissions, Services } from '../operation-context.ts';
 /** How often a write is tried while other writes change the same instance. */
 export const maxAttempts = 10;
 
+/** The parts of a registration that decide whether it takes its id from a preview. */
+interface Claim extends Pick<Registration, 'id' | 'metadata'> {
+  readonly consulName: string;
+}
+
 type Change = (service: ConsulDefinition) => ConsulDefinition;
 
 /** Carries out the writes of one client of Consul's API. The client's ids find only the instances of its own agent. */
@@ -63,11 +68,12 @@ export class ConsulAgent {
     // An instance can have only one TTL check. If an earlier TTL check with another id stayed, every registration would fail.
     const isReplaced = ({ check }: CheckDefinition) =>
       check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
-    return this.#change('service', service.id, (before) => {
+    const change = (before: ConsulDefinition | null): ConsulDefinition => {
       const inherits = keepsChecks && !displacesPreview(environmentIn(before?.meta), environmentIn(service.meta));
       const kept = inherits ? (before?.checks.filter((each) => !each.ofNode && !isReplaced(each)) ?? []) : [];
       return complete(withChecks({ ...service, checks: kept }, service.checks));
-    });
+    };
+    return this.#change('service', service.id, change, { ...toRegistration(service).body, consulName: service.name });
   }
 
   /** Changes a service if it is registered, and returns whether it is. */
@@ -87,7 +93,8 @@ export class ConsulAgent {
     // A caller without the right learns nothing about the instances and nodes.
     this.#allowedName(wanted.body, consulName, undefined);
     const findHolder = () => findNode(this.#compat, hosted.node.name, this.#options);
-    const finding = this.#find('service', serviceId, this.#options, agent);
+    const claim = { ...wanted.body, consulName };
+    const finding = this.#find('service', serviceId, this.#options, agent, claim);
     const [before, holder] = await Promise.all([finding, hosted.service ? findHolder() : finding]);
     refuseTakenName(hosted, holder, this.#services.registry, this.#caller.identity);
     const [name, id] = [this.#allowedName(wanted.body, consulName, before), wanted.body.id];
@@ -101,6 +108,7 @@ export class ConsulAgent {
       try {
         await this.#compat.registerHosted({ ...wanted, body }, options);
       } catch (error) {
+        await this.#explainRefusal(error, 'service', serviceId, agent);
         // If another agent has won the name since the read, the refusal must name that agent.
         if (hasCode(error, 'lease_mismatch'))
           refuseTakenName(hosted, await findHolder(), this.#services.registry, this.#caller.identity);
@@ -253,9 +261,10 @@ export class ConsulAgent {
     kind: 'service' | 'check',
     id: string,
     change: (before: ConsulDefinition | null) => ConsulDefinition | null,
+    claim?: Claim,
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
-      const before = await this.#find(kind, id);
+      const before = await this.#find(kind, id, this.#options, this.#agent, claim);
       refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
       if (!service) return;
@@ -275,6 +284,7 @@ export class ConsulAgent {
         return;
       } catch (error) {
         if (error instanceof RegistryError && error.field?.startsWith('ttl')) throw ttlOutOfRange();
+        await this.#explainRefusal(error, kind, id);
         if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
       }
     }
@@ -303,6 +313,9 @@ export class ConsulAgent {
   async #refuseTakenIds({ id: serviceId, checks }: ConsulDefinition, before: Instance | undefined): Promise<void> {
     const added = checks.filter(({ check }) => !before?.registration.checks?.some(({ id }) => id === check.id));
     const refuse = async ({ check: { id } }: CheckDefinition) => {
+      // The checks of a displaced preview leave together with it.
+      const listed = await this.#compat.find(consulKey(this.#agent, 'check', id), this.#options);
+      if (!listed || listed.registration.compat?.consul.id === serviceId) return;
       const owner = (await this.#find('check', id))?.registration.compat?.consul.id;
       if (owner === undefined || owner === serviceId) return;
       const message = `The service ${quoted(owner)} has a check with the ID ${quoted(id)}. Choose another CheckID.`;
@@ -320,12 +333,16 @@ export class ConsulAgent {
     }
   }
 
-  /** @throws RegistryError if the caller must not change the instance */
+  /**
+   * @param claim is given for a registration. It finds no preview that it displaces, and so needs no right on that preview
+   * @throws RegistryError if the caller must not change the instance
+   */
   async #find(
     kind: 'service' | 'check',
     id: string,
     options = this.#options,
     agent = this.#agent,
+    claim?: Claim,
   ): Promise<Instance | undefined> {
     const instance = await this.#compat.find(consulKey(agent, kind, id), options);
     if (!instance) return undefined;
@@ -335,8 +352,25 @@ export class ConsulAgent {
     const refusal =
       this.#caller.refusalToChange(registration) ?? (isCurrent && this.#refusalAtBoundary(registration, 'before'));
     if (!refusal) return instance;
+    if (claim && this.#displaces(claim, registration)) return undefined;
     if (isHidden(registration, this.#caller.identity)) throw hiddenInstance(this.#caller.identity);
     throw refusal.code === 'forbidden' ? heldByOther(kind, id, registration, refusal) : refusal;
+  }
+
+  /**
+   * A preview keeps its id below feature level 15, and the state machine's refusal then names its environment.
+   * @throws RegistryError the refusal of `#find`, which names nothing that the caller may not see
+   */
+  async #explainRefusal(error: unknown, kind: 'service' | 'check', id: string, agent = this.#agent): Promise<void> {
+    if (hasCode(error, 'forbidden')) await this.#find(kind, id, this.#options, agent);
+  }
+
+  /** The state machine removes a preview only for a permitted registration with the same native name and id. */
+  #displaces({ consulName, id, metadata }: Claim, listed: Registration): boolean {
+    const wanted = { name: this.#compat.listedNameOf(consulName), id, metadata };
+    if (wanted.name !== listed.name || id !== listed.id) return false;
+    const refusal = this.#caller.refusalToChange(wanted) ?? this.#refusalAtBoundary(wanted, 'after');
+    return !refusal && displacesPreview(listed.metadata.environment, metadata.environment);
   }
 
   /**

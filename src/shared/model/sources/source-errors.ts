@@ -100,6 +100,7 @@ export function refusedItemError(item: RefusedItem, environments: readonly strin
     case 'outside':
       return outsideEnvironments(item, item.crossing, environments);
     case 'other-environment':
+    case 'reserved-id':
     case 'too-many-environments':
       return environmentRefusalError(item);
     default:

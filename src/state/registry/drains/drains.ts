@@ -1,4 +1,4 @@
-import { crossingOf } from '../../../shared/model/access/environments.ts';
+import { crossingOf, isWithin } from '../../../shared/model/access/environments.ts';
 import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../../shared/model/compat.ts';
 import { countOf, type Shortfall, type SpelledHeader } from '../../../shared/model/drains/guard.ts';
@@ -18,6 +18,7 @@ import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel, spellingsLevel } from '../levels.ts';
+import { yieldsToNode } from '../yielding-previews.ts';
 import { shortfallOfDepartures } from './departures.ts';
 import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
@@ -124,7 +125,12 @@ export class Drains {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
     const { draining, holder, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
-    const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance');
+    const mayChange = (registration: Registration): boolean =>
+      limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
+    // A preview that the caller may not change stays as it is, and the result does not name it.
+    const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance').filter(
+      (each) => !yieldsToNode(each, this.#position.featureLevel) || mayChange(each),
+    );
     if (instances.length === 0) return notListed;
     // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
     if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
@@ -191,6 +197,10 @@ export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgen
     .flatMap((leaseId) => catalog.byLease(leaseId)?.registration ?? [])
     .filter((each) => isPartOfNode(each) && !(isOfAgent && each.compat?.consul.external))
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
+}
+
+function coversInstance(environments: readonly string[] | undefined, registration: Registration): boolean {
+  return environments === undefined || isWithin(environments, registration);
 }
 
 function begins({ draining, run }: Pick<SetMaintenanceCommand, 'draining' | 'run'>): boolean {

@@ -12,6 +12,7 @@ import { anyNodeNamed } from '../catalog/node-instances.ts';
 import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
+import { yieldsToNode } from '../yielding-previews.ts';
 import { heldOnlyBy, withDrain, without } from './holders.ts';
 import type { Now } from './turns.ts';
 
@@ -44,6 +45,8 @@ export function maintenanceAfterRegistration(
   if (before) return isOfOtherBoot(before, registration) ? afterBoot(own, now) : own;
   const consul = registration.compat?.consul;
   if (!consul || !isPartOfNode(registration)) return own;
+  // The token that has drained the node may lack the right to end the drain of a preview, which would then last for ever.
+  if (yieldsToNode(registration, now.featureLevel)) return own;
   const node = listedNode(consul.agent, catalog) ?? tombstones.ofNode(consul.agent)?.kept;
   const drain = isOtherClaim(node?.claim, registration) ? afterBoot(node?.settings, now) : node?.settings;
   // The agent sends its own maintenance with each instance, so that is not copied.

@@ -10,7 +10,7 @@ import { type LeaderLoss, writeReason } from '../../../shared/model/causes/recor
 import { standardEnvironments } from '../../../shared/model/environment-names.ts';
 import { electionOf } from '../../../shared/model/locks/election-groups.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../../shared/model/machine.ts';
-import type { ChangeType, Environment } from '../../../shared/model/records.ts';
+import type { ChangeType, Environment, Registration } from '../../../shared/model/records.ts';
 import type { InstanceKey } from '../../../shared/model/service.ts';
 import { isTakenAsUp } from '../../../shared/model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -171,11 +171,12 @@ export class Elections {
     return key !== undefined && !this.#crossingOfHandover(key, command);
   }
 
-  /** Returns the handovers that wait for a former leader with this id. */
-  handoversOf({ name, id }: InstanceKey): Handover[] {
-    return this.#vacantKeysOf(name)
-      .flatMap((key) => this.#vacancies.get(key)?.handover ?? [])
-      .filter((each) => each.id === id);
+  /** Returns the handovers that wait for a former leader with this id, each with the environment of that leader. */
+  handoversOf({ name, id }: InstanceKey): (Handover & Pick<Registration, 'metadata'>)[] {
+    return this.#vacantKeysOf(name).flatMap((key) => {
+      const { handover, environment } = this.#vacancies.get(key) ?? {};
+      return handover?.id === id ? { ...handover, metadata: environment ? { environment } : {} } : [];
+    });
   }
 
   /** One lease can have handovers in two groups. The order decides which one it confirms, so all releases must agree on it. */

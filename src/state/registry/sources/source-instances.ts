@@ -19,6 +19,7 @@ import { serviceOrderLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import { presumptionOf, withPresumption } from '../presumptions.ts';
+import { yieldsTo } from '../yielding-previews.ts';
 import type { Copies } from './copies.ts';
 import { excessOf } from './source-quota.ts';
 
@@ -41,6 +42,8 @@ export interface SourceHost {
   readonly tombstones: Pick<Tombstones, 'clear' | 'find'>;
   /** Removes the copy with this name and id, if there is one, because a local instance takes its place. */
   displaceCopy(name: string, id: string): void;
+  /** Removes the local instance of a preview, because an instance outside the previews takes its id. */
+  removePreview(instance: Instance): void;
   /** Records the event for the change that produced the current revision. */
   record(
     type: ChangeType,
@@ -127,7 +130,8 @@ export class SourceInstances {
   put(sent: SourcePut, { quota, environments }: ChangeSourceCommand, distance?: number): RefusedItem | null {
     const { name, id } = sent.registration;
     const isCopy = distance !== undefined;
-    const listed = this.#host.catalog.find(name, id) ?? this.#host.copies.find(name, id);
+    const preview = this.#yieldingPreviewOf(sent.registration);
+    const listed = preview ? undefined : (this.#host.catalog.find(name, id) ?? this.#host.copies.find(name, id));
     const displacesCopy = !isCopy && listed?.registration.datacenter !== undefined;
     const before = displacesCopy ? undefined : listed;
     const owner = before?.registration.source ?? null;
@@ -139,10 +143,19 @@ export class SourceInstances {
     const put = isCopy ? { registration: asCopy(sent.registration, distance), status: sent.status } : sent;
     const excess = this.#excess(put.registration, before, quota) ?? refusalOfOneMore(put.registration, this.#catalog);
     if (excess) return { name, id, ...excess };
+    if (preview) this.#host.removePreview(preview);
     if (displacesCopy) this.#host.displaceCopy(name, id);
     if (before) this.#update(before, put);
     else this.#add(put);
     return null;
+  }
+
+  /** Returns the instance of another owner that has the id of the registration, if it must give that id up. */
+  #yieldingPreviewOf(registration: Registration): Instance | undefined {
+    const { catalog, counters } = this.#host;
+    const holder = catalog.headerOf(registration.name, registration.id)?.registration;
+    const yields = holder?.source !== this.#name && yieldsTo(holder, registration, counters.featureLevel);
+    return yields ? catalog.find(registration.name, registration.id) : undefined;
   }
 
   /** Returns `null` if the instance was removed, or if the source does not have it. */

@@ -26,7 +26,7 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { crossingOf } from '../../../shared/model/access/environments.ts';
 import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Command, CommandRefusal, ExpiryItem } from '../../../shared/model/machine.ts';
+import type { Command, CommandRefusal, ExpiryItem, Instance } from '../../../shared/model/machine.ts';
 import type { InstanceKey } from '../../../shared/model/service.ts';
 import type {
   ChangeSourceCommand,
@@ -38,6 +38,7 @@ import type {
 } from '../../../shared/model/sources/source-commands.ts';
 import { maxSources, type SourceRecord } from '../../../shared/model/sources/sources.ts';
 import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { yieldsToCommand } from '../yielding-previews.ts';
 import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
 
@@ -106,7 +107,8 @@ export class SourceTable {
     if (command.type !== 'register' && command.type !== 'deregister') return null;
     const { name, id } = command.type === 'register' ? command.registration : command;
     const listed = this.#rows.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
-    const source = listed?.source ?? (command.type === 'register' ? command.registration.source : undefined);
+    const owner = yieldsToCommand(listed, command, this.#host.counters.featureLevel) ? undefined : listed?.source;
+    const source = owner ?? (command.type === 'register' ? command.registration.source : undefined);
     if (source !== undefined) return { type: 'refused', code: 'owned_by_source', details: { source } };
     return command.type === 'deregister' ? this.#refusalForCopy(command) : null;
   }
@@ -119,16 +121,21 @@ export class SourceTable {
     return { type: 'refused', code: 'owned_by_source', details: { source: datacenter, datacenter } };
   }
 
-  /**
-   * Removes the copy with this name and id, if there is one, because a local instance takes its place. The lease of the
-   * holder ends, so that the holder compares all instances again and finds out that the copy is missing.
-   */
+  /** Removes the copy with this name and id, if there is one, because a local instance takes its place. */
   displaceCopy(name: string, id: string): void {
     const copy = this.#host.copies.find(name, id);
-    const row = copy && this.#rows.get(copy.registration.source ?? '');
+    if (copy) this.displace(copy, 'a local instance was registered with the same id');
+  }
+
+  /**
+   * Removes an instance of a source, because another instance takes its id. The lease of the holder ends, so that the holder
+   * compares all instances again and finds out that this one is missing.
+   */
+  displace(instance: Instance, reason: string): void {
+    const row = this.#rows.get(instance.registration.source ?? '');
     if (!row) return;
     row.source = { ...row.source, holder: null };
-    row.instances.drop(copy, 'deregistered', undefined, 'a local instance was registered with the same id');
+    row.instances.drop(instance, 'deregistered', undefined, reason);
   }
 
   *execute(command: SourceCommand): Sliced<SourceResult> {
