@@ -1,6 +1,6 @@
 /** A request that the agent itself sends to the cluster. */
 export interface MemberRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   /** The path with its query, such as `/v1/agent/services?agent=web-4`. */
   readonly path: string;
   /** The default is the token of the agent. An empty string sends the request without a token. */

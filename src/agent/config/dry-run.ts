@@ -3,7 +3,7 @@ import { isLoopback } from '../../shared/base/loopback.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { isObject, listIn, textIn } from '../../shared/consul/file-definitions.ts';
 import { endpointText } from '../../shared/model/endpoints.ts';
-import type { AgentConfig, Remark } from './agent-config.ts';
+import type { AgentConfig, Remark, ServiceDefault } from './agent-config.ts';
 import { placeText } from './config-file.ts';
 import { kindOfCheck } from './definitions.ts';
 
@@ -39,6 +39,7 @@ export function dryRunText(config: AgentConfig, options: ReportOptions = {}): st
       const owner = textIn(body, 'serviceid') || 'the node';
       return `Check of ${owner}: ${id} (${kindOfCheck(body)}) in ${basename(file)}`;
     }),
+    ...(config.serviceDefaults ?? []).map(defaultsLine),
     ...config.watches.map(({ path, args, file }) => `Watch: ${path} runs ${args[0]}, in ${basename(file)}`),
     ...(config.notNeeded.length > 0 ? [`Not needed: ${config.notNeeded.join(', ')}.`] : []),
     ...problemLines(config, options),
@@ -81,6 +82,15 @@ function listenerText(name: string, addresses: readonly string[], port: number |
   return port === null
     ? `no ${name}`
     : `${name} on ${addresses.map((host) => endpointText({ host, port })).join(' and ')}`;
+}
+
+function defaultsLine({ name, check, meta, oneIdPerAddress }: ServiceDefault): string {
+  const parts = [
+    ...(check ? [`check ${check.type}`] : []),
+    ...Object.keys(meta).map((key) => `meta.${key}`),
+    ...(oneIdPerAddress === undefined ? [] : [`one_id_per_address = ${oneIdPerAddress}`]),
+  ];
+  return `Defaults for ${name}: ${parts.join(', ') || 'none'}`;
 }
 
 function serviceLines({ services }: AgentConfig): readonly string[] {

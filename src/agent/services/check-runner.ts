@@ -19,6 +19,8 @@ export interface SavedResult extends CheckOutcome {
   readonly subject: string;
   /** The part of a TTL that has passed. */
   readonly ageMs?: number | undefined;
+  /** Only the result of a default check has this field. */
+  readonly hasPassed?: boolean | undefined;
 }
 
 /** Replaces a result that is too old. The first new result ends it, whatever the thresholds are. */
@@ -36,6 +38,8 @@ interface Running {
   readonly subject: string;
   /** It is absent while the check has only its initial status. */
   result: CheckOutcome | undefined;
+  /** Whether some result for this subject was not critical. */
+  hasPassed: boolean;
   readonly ending: AbortController;
   reasons: ReasonChanges;
   ttlBeganAtMs?: number;
@@ -69,7 +73,7 @@ export class CheckRunner {
       end(running);
       this.#running.delete(id);
     }
-    const restored = new Map(saved.map(({ subject, ageMs, ...result }) => [subject, { result, ageMs }]));
+    const restored = new Map(saved.map((each) => [each.subject, each]));
     for (const check of checks) {
       const before = this.#running.get(check.id);
       if (before?.check === check) continue;
@@ -82,9 +86,9 @@ export class CheckRunner {
         continue;
       }
       if (before) end(before);
-      const result = isSameSubject ? before.result : restored.get(subject)?.result;
+      const { result, hasPassed } = isSameSubject ? before : firstStateOf(check, before, restored.get(subject));
       this.#begin(
-        { check, subject, result, reasons: new ReasonChanges(), ending: new AbortController() },
+        { check, subject, result, hasPassed, reasons: new ReasonChanges(), ending: new AbortController() },
         restored.get(subject)?.ageMs,
       );
     }
@@ -94,7 +98,8 @@ export class CheckRunner {
   resultOf(check: OwnedCheck): CheckOutcome {
     const running = this.#running.get(check.id);
     const isSame = running && (running.check === check || running.subject === subjectOf(check));
-    return (isSame && running.result) || { status: check.initialStatus, output: '' };
+    const result = isSame ? running.result : keptFailureOf(check, running);
+    return result ?? { status: check.initialStatus, output: '' };
   }
 
   /** Returns whether some of these checks are critical, and all of those only because they have `noCurrentResult`. */
@@ -112,11 +117,11 @@ export class CheckRunner {
   }
 
   get saved(): readonly SavedResult[] {
-    return [...this.#running.values()].flatMap(({ check, subject, result, ttlBeganAtMs }) => {
+    return [...this.#running.values()].flatMap(({ check, subject, result, hasPassed, ttlBeganAtMs }) => {
       const ageMs = ttlBeganAtMs === undefined ? undefined : this.#facilities.monotonicMs() - ttlBeganAtMs;
       // The first status of a TTL check expires like a result.
       const counts = result || (check.kind === 'ttl' && check.initialStatus !== 'critical');
-      return counts ? [{ subject, ageMs, ...this.resultOf(check) }] : [];
+      return counts ? [{ subject, ageMs, ...this.resultOf(check), ...(check.isDefault && { hasPassed }) }] : [];
     });
   }
 
@@ -166,6 +171,7 @@ export class CheckRunner {
     const hasChanged = !hasResult(running) || running.result?.status !== status;
     const earlier = running.result?.output ?? '';
     running.result = { status, output: asOutput(output) };
+    running.hasPassed ||= status !== 'critical';
     const nowMs = this.#facilities.monotonicMs();
     if (hasChanged) running.reasons = new ReasonChanges();
     else if (status !== 'critical' || !running.reasons.add(running.check, earlier, running.result.output, nowMs))
@@ -175,7 +181,9 @@ export class CheckRunner {
   }
 
   #removeIfOverdue(running: Running): void {
-    const { serviceId, options } = running.check;
+    const { serviceId, options, isDefault } = running.check;
+    // A default check that has never passed may not fit its service, and the program would not register again.
+    if (isDefault && !running.hasPassed) return;
     if (this.resultOf(running.check).status !== 'critical') {
       running.cancelRemoval?.();
       running.cancelRemoval = undefined;
@@ -184,6 +192,21 @@ export class CheckRunner {
       running.cancelRemoval ??= this.#facilities.after(options.remove_after * 1_000, remove);
     }
   }
+}
+
+/** Returns the state with which a check begins if no check with its subject is running. */
+function firstStateOf(
+  check: OwnedCheck,
+  replaced: Running | undefined,
+  saved: SavedResult | undefined,
+): Pick<Running, 'result' | 'hasPassed'> {
+  if (!saved) return { result: keptFailureOf(check, replaced), hasPassed: false };
+  return { result: { status: saved.status, output: saved.output }, hasPassed: saved.hasPassed === true };
+}
+
+/** A default check begins as passing, but an edit of it must not return a dead service to traffic. */
+function keptFailureOf(check: OwnedCheck, replaced: Running | undefined): CheckOutcome | undefined {
+  return check.isDefault && replaced?.result?.status === 'critical' ? replaced.result : undefined;
 }
 
 function hasResult({ result }: Running): boolean {
@@ -197,6 +220,8 @@ function end({ ending, cancelExpiry, cancelRemoval }: Running): void {
 }
 
 /** Identifies what a check tests. A result says nothing about a check with another subject. */
-export function subjectOf({ id, serviceId, kind, options, args }: OwnedCheck): string {
-  return hashOf(JSON.stringify([id, serviceId, kind, options.target, args]));
+export function subjectOf({ id, serviceId, kind, options, args, isDefault }: OwnedCheck): string {
+  // A default check with wrong TLS options has never passed, and so must not deregister its service.
+  const tls = isDefault ? [options.tls, options.tls_skip_verify, options.tls_server_name] : [];
+  return hashOf(JSON.stringify([id, serviceId, kind, options.target, args, ...tls]));
 }

@@ -8,7 +8,7 @@ import { NodeWideRefusal, RefusalError } from './member-calls.ts';
 /** Returns the error that the caller gets in place of `error`. */
 export async function withoutHiddenServices(error: unknown, host: Host, caller: string | undefined): Promise<unknown> {
   if (!(error instanceof TakenCheckId || error instanceof NodeWideRefusal)) return error;
-  const hidden = await host.hiddenFrom(caller);
+  const hidden = await host.access.hiddenFrom(caller);
   if (error instanceof TakenCheckId) {
     if (!hidden.includes(error.holder)) return error;
     return invalid(`Another service has a check with the ID ${JSON.stringify(error.checkId)}. Choose another CheckID.`);

@@ -80,7 +80,7 @@ export class HostServices {
 
   /** Returns the response to `/readyz` if the agent cannot serve lookups, although the members can. */
   async unreadiness(): Promise<AgentResponse | null> {
-    const refusal = await this.#host.refusalOfDefaultToken();
+    const refusal = await this.#host.access.refusalOfDefaultToken();
     if (!refusal) return null;
     const reason = `The members refuse the token of this agent. Give it a new one. The response was: ${refusal.message}`;
     return { ...json({ status: 'not ready', reason }), status: 503 };

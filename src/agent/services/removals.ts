@@ -3,7 +3,7 @@
 import { toHostedRegistration } from '../../shared/consul/hosted-registration.ts';
 import { type HostedCheck, type HostedInstance, hostedParameter, hostedPath } from '../../shared/model/nodes/hosted.ts';
 import { type HostNode, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { HeartbeatTarget, InstanceRecord } from '../../shared/model/records.ts';
 import type { MemberRequest } from '../member-link.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Slot } from './slot.ts';
@@ -53,6 +53,33 @@ export async function sendEndings(
       await members.send({ method: 'PUT', path: hostedPath, body, ...sender }).catch(unlessLasting);
     await members.send({ method: 'DELETE', path, ...sender }).catch(unlessLasting);
     slot.endings = slot.endings.filter((each) => each !== ending);
+  }
+}
+
+/**
+ * Gives an operator's drain of a replaced id to the new id. The registry itself passes on the drain of a restart or of the
+ * node, and the agent sends Consul's maintenance with the new id.
+ * @throws RefusalError or NoMemberError
+ */
+export async function passOnDrain(
+  members: MemberCalls,
+  replaced: HeartbeatTarget,
+  heir: HeartbeatTarget,
+  sender: Sender,
+): Promise<void> {
+  const pathOf = ({ name, id }: HeartbeatTarget) => `/v1/services/${name}/${id}`;
+  const read = (target: HeartbeatTarget) =>
+    members.send<InstanceRecord>({ method: 'GET', path: pathOf(target), ...sender });
+  try {
+    // The heir is read first, so that a drain of both ids that ends meanwhile does not look like one of the replaced id.
+    if ((await read(heir)).draining) return;
+    const { draining, maintenance } = await read(replaced);
+    if (!draining || maintenance) return;
+    // The process has not counted towards a minimum since its drain, so the guard must not refuse this one.
+    const body = { draining: true, force: true, reason: `inherited from ${replaced.id}` };
+    await members.send({ method: 'PATCH', path: `${pathOf(heir)}/maintenance`, body, ...sender });
+  } catch (error) {
+    unlessLasting(error);
   }
 }
 

@@ -69,6 +69,6 @@ export function currentResults(opened: Opened, checks: readonly OwnedCheck[]): r
     if ((result?.status ?? check.initialStatus) === 'critical') return result ? [{ ...result, ageMs: 0 }] : [];
     const ageMs = (result?.ageMs ?? 0) + sinceSaveMs;
     const isCurrent = result && check.kind === 'ttl' && !isEngineCheck(check) && ageMs < check.options.timeout * 1_000;
-    return [isCurrent ? { ...result, ageMs } : { subject, ...noCurrentResult }];
+    return [isCurrent ? { ...result, ageMs } : { subject, ...noCurrentResult, hasPassed: result?.hasPassed }];
   });
 }

@@ -330,7 +330,7 @@ describe("the agent's API", () => {
   test('refuses a service past the limit', async () => {
     const services = Array.from({ length: maxServices }, (_, at) => inFile({ Name: `s${at}` }));
     const host = await new TestHost(null, { services }).start();
-    expect((await host.send('PUT', 'service/register', web)).body).toMatch(/500 services, which is its limit/);
+    expect((await host.send('PUT', 'service/register', web)).body).toMatch(/1000 services, which is its limit/);
     expect(await host.put('service/register', { Name: 's1', Port: 1 })).toBe(200);
   });
 

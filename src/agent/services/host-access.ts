@@ -1,0 +1,83 @@
+import type { HostNode } from '../../shared/model/nodes/nodes.ts';
+import { Callers } from './callers.ts';
+import type { HostConfig, HostParts } from './host-parts.ts';
+import type { Inventory } from './inventory.ts';
+import type { RefusalError } from './member-calls.ts';
+import { type DefinitionOrigin, rulesOf } from './origins.ts';
+import { nodeSlot } from './registrar.ts';
+
+interface HostState {
+  readonly config: HostConfig;
+  readonly inventory: Inventory;
+  readonly node: HostNode;
+}
+
+/**
+ * Decides which token stands for a caller or a service, and what a caller owns and sees. A `caller` is the token of a request
+ * as it was sent, and a `key` is the id of a service or `nodeSlot`.
+ */
+export class HostAccess {
+  readonly callers: Callers;
+  readonly #parts: HostParts;
+  readonly #host: HostState;
+
+  constructor(parts: HostParts, host: HostState) {
+    this.callers = new Callers(parts.members, parts.facilities);
+    this.#parts = parts;
+    this.#host = host;
+  }
+
+  isOwner(caller: string | undefined, key: string): boolean {
+    const token = this.tokenOfCaller(caller);
+    const tokens = this.#tokens;
+    if (key === nodeSlot) return token === (tokens.agent ?? tokens.default);
+    const service = this.#host.inventory.service(key);
+    return service !== undefined && token === this.tokenOfOrigin(service);
+  }
+
+  /** Why the members refuse the token that DNS queries and requests without a token get, if they do. */
+  refusalOfDefaultToken(): Promise<RefusalError | null> {
+    const token = this.#tokens.default;
+    if (!token) return Promise.resolve(null);
+    return this.callers.readableBy(token, this.#host.node.name).then(
+      () => null,
+      (refusal: RefusalError) => refusal,
+    );
+  }
+
+  /** Returns a function that tells which services the caller may see. @throws RefusalError */
+  async visibleTo(caller: string | undefined): Promise<(key: string) => boolean> {
+    const mayRead = await this.callers.readableBy(this.tokenOfCaller(caller), this.#host.node.name);
+    return (key) => mayRead?.(this.#host.inventory.service(key) ?? null) || this.isOwner(caller, key);
+  }
+
+  /** Returns the ids of the services that the caller may not see. An unknown token sees only its own. */
+  async hiddenFrom(caller: string | undefined): Promise<readonly string[]> {
+    const mayRead = await this.callers.readableBy(this.tokenOfCaller(caller), this.#host.node.name).catch(() => null);
+    const hidden = this.#host.inventory.record.services.filter((service) => !mayRead?.(service));
+    return hidden.map(({ id }) => id).filter((id) => !this.isOwner(caller, id));
+  }
+
+  /** A caller without a token gets the default token, but never `acl.tokens.agent`. An empty token stands for none. */
+  tokenOfCaller(caller: string | undefined): string | undefined {
+    const tokens = this.#tokens;
+    return caller ?? tokens.default ?? (tokens.agent === undefined ? undefined : '');
+  }
+
+  get #tokens(): HostConfig['tokens'] {
+    const own = this.#parts.token?.();
+    return own ? { default: own, agent: own } : this.#host.config.tokens;
+  }
+
+  tokenOfOrigin(origin: DefinitionOrigin): string | undefined {
+    if (rulesOf(origin).token === 'caller') return this.tokenOfCaller(origin.token);
+    return origin.token ?? this.#tokens.default ?? this.#tokens.agent;
+  }
+
+  /** The node, and a removed service without a token, use the token of the agent. */
+  tokenOfOwner(key: string, stored: string | undefined): string | undefined {
+    const service = this.#host.inventory.service(key);
+    if (service) return this.tokenOfOrigin(service);
+    return key === nodeSlot ? undefined : (stored ?? this.#tokens.default);
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Fills in what a service lacks from the setting `service_defaults`. The result is derived and never stored. So it follows a
+ * reload, a program reads back its own definition, and a default check does not keep a service through a reboot.
+ */
+
+import { isIPv6 } from 'node:net';
+import { textIn, without } from '../../shared/consul/file-definitions.ts';
+import { hasNoAddress } from '../../shared/model/consul/meta.ts';
+import { type Endpoint, endpointText } from '../../shared/model/endpoints.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
+import { maxHostedChecks } from '../../shared/model/nodes/hosted.ts';
+import { defaultCheckIdOf, defaultsKey } from '../../shared/model/nodes/service-defaults.ts';
+import type { DefaultCheck, ServiceDefault } from '../config/agent-config.ts';
+import { type OwnedCheck, type OwnedService, readCheck } from './definitions.ts';
+import { Inventory } from './inventory.ts';
+import { programOrigin } from './origins.ts';
+
+/** These are Consul's limits for `Meta`, which the members enforce. */
+const maxMetaKeys = 64;
+const maxMetaCharacters = 512;
+
+/** Reports a default that a service cannot get. The registration of the service must not fail because of it. */
+export type OnSkipped = (service: OwnedService, cause: string) => void;
+
+/**
+ * Returns the default check of a service. It begins as passing, as the service would without a check, so that only a failed
+ * probe takes traffic away.
+ * @throws RegistryError
+ */
+export function readDefaultCheck(given: DefaultCheck, serviceId: string, endpoint: Endpoint): OwnedCheck {
+  const { type } = given;
+  const target = endpointText(endpoint) + textIn(given, 'path');
+  const body = {
+    ...without(given, ['type', 'path']),
+    ...(type === 'http' || type === 'https' ? { HTTP: `${type}://${target}` } : { [type]: target }),
+    CheckID: defaultCheckIdOf(serviceId),
+    Name: 'Check from service_defaults',
+    ServiceID: serviceId,
+    Status: 'passing',
+  };
+  // A program can choose the target, so the response stays hidden as it does for the program's own checks.
+  return { ...readCheck(body, programOrigin(undefined)), isDefault: true };
+}
+
+/** Returns the host at which callers reach a service, in one spelling. */
+export function hostOf({ address }: Pick<OwnedService, 'address'>, nodeAddress: string): string {
+  return (address || nodeAddress).replace(/^\[(.*)\]$/, '$1').toLowerCase();
+}
+
+/** The defaults of one configuration, on a node with one address. */
+export class ServiceDefaults {
+  /** An entry wins over those before it. */
+  readonly #entries: readonly ServiceDefault[];
+  readonly #nodeAddress: string;
+  readonly #onSkipped: OnSkipped;
+  /** Inventories and services never change, so a change of one service derives only that service again. */
+  readonly #inventories = new WeakMap<Inventory, Inventory>();
+  readonly #services = new WeakMap<OwnedService, OwnedService>();
+  readonly #checks = new WeakMap<OwnedService, readonly OwnedCheck[]>();
+
+  constructor(entries: readonly ServiceDefault[], nodeAddress: string, onSkipped: OnSkipped = () => {}) {
+    const rankOf = ({ name }: ServiceDefault) => (name.endsWith('*') ? name.length : Number.MAX_SAFE_INTEGER);
+    this.#entries = entries.toSorted((one, other) => rankOf(one) - rankOf(other));
+    this.#nodeAddress = nodeAddress;
+    this.#onSkipped = onSkipped;
+  }
+
+  /** Returns the inventory as the checks and the members get it. Without any entry, that is the same inventory. */
+  fill(inventory: Inventory): Inventory {
+    if (this.#entries.length === 0) return inventory;
+    return remembered(this.#inventories, inventory, () => {
+      const { services, checks } = inventory.record;
+      const checked = new Set(checks.map(({ serviceId }) => serviceId));
+      const takenIds = new Set(checks.map(({ id }) => id));
+      const hasRoom = inventory.checksFor('').length < maxHostedChecks;
+      const added = services
+        .filter(({ id }) => hasRoom && !checked.has(id))
+        .flatMap((service) => remembered(this.#checks, service, () => this.#deriveChecks(service)))
+        .filter(({ id }) => !takenIds.has(id));
+      return new Inventory({
+        ...inventory.record,
+        services: services.map((service) => remembered(this.#services, service, () => this.#addMeta(service))),
+        checks: [...checks, ...added],
+      });
+    });
+  }
+
+  hasOneIdPerAddress(service: OwnedService): boolean {
+    const deciding = this.#entriesFor(service).findLast(({ oneIdPerAddress }) => oneIdPerAddress !== undefined);
+    return deciding?.oneIdPerAddress === true;
+  }
+
+  #entriesFor(service: OwnedService): readonly ServiceDefault[] {
+    const own = service.name.toLowerCase();
+    return this.#entries.filter(({ name }) => (name.endsWith('*') ? own.startsWith(name.slice(0, -1)) : own === name));
+  }
+
+  #deriveChecks(service: OwnedService): readonly OwnedCheck[] {
+    const { id, port, meta } = service;
+    const given = this.#entriesFor(service).findLast(({ check }) => check)?.check;
+    if (!given || given.type === 'none' || port === 0 || hasNoAddress(meta)) return [];
+    const host = hostOf(service, this.#nodeAddress);
+    try {
+      // An address with other characters could change the path of the probe.
+      if (isIPv6(host) || /^[\w.-]+$/.test(host)) return [readDefaultCheck(given, id, { host, port })];
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error;
+    }
+    this.#onSkipped(service, 'it gets no check, because its address is no host name or IP address');
+    return [];
+  }
+
+  #addMeta(service: OwnedService): OwnedService {
+    const defaults = new Map(this.#entriesFor(service).flatMap(({ meta }) => Object.entries(meta)));
+    const lacking = [...defaults].filter(([key]) => !Object.hasOwn(service.meta, key));
+    if (lacking.length === 0) return service;
+    const keys = lacking.map(([key]) => key).sort();
+    const mark = keys.join(',');
+    const meta = { ...service.meta, ...Object.fromEntries(lacking), [defaultsKey]: mark };
+    if (Object.keys(meta).length <= maxMetaKeys && mark.length <= maxMetaCharacters)
+      return { ...service, meta, body: { ...without(service.body, ['meta']), Meta: meta } };
+    this.#onSkipped(service, 'it gets no meta, because it would have too many keys');
+    return service;
+  }
+}
+
+function remembered<Key extends object, Value>(cache: WeakMap<Key, Value>, key: Key, derive: () => Value): Value {
+  const value = cache.get(key) ?? derive();
+  cache.set(key, value);
+  return value;
+}
