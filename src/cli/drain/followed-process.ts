@@ -2,11 +2,13 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../shared/model/drains/addresses.ts';
 import { isGuarded } from '../../shared/model/drains/guard.ts';
+import { processOf } from '../../shared/model/drains/processes.ts';
 import { apartFrom, workersOf } from '../../shared/model/drains/servers.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { InstanceKey } from '../../shared/model/service.ts';
 import { proofMsOf } from './recovery.ts';
+import { findLookalikes } from './second-id.ts';
 import { isAtSiteOf, newestOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import type { TargetContext } from './target.ts';
 
@@ -46,6 +48,8 @@ export class FollowedProcess {
   /** The greatest lease among the server's workers at its drain. A worker with a greater lease has started since. */
   #lastOldLeaseId: number | undefined;
   #drainsAlone = false;
+  /** The ids that were listed at the drain. It is absent before the drain, and if the drain has left a lookalike in use. */
+  #oldIds: ReadonlySet<string> | undefined;
 
   constructor(key: InstanceKey, context: TargetContext) {
     this.#key = key;
@@ -75,10 +79,12 @@ export class FollowedProcess {
     else if (this.hasUnclearSuccessor) this.#site = 'shared';
   }
 
-  /** @param instances the instances at the moment when the followed id got its drain */
+  /** @param instances the instances at the moment when the followed id got its drain, with the drains of its lookalikes */
   noteDrain(instances: readonly InstanceRecord[]): void {
     this.settle(true);
     const own = this.#latest;
+    const isWholeProcess = own && findLookalikes(own, instances).every(({ draining }) => draining);
+    this.#oldIds = isWholeProcess ? new Set(instances.map(({ id }) => id)) : undefined;
     if (own) this.#lastOldLeaseId = newestOf([own, ...workersOf(own, instances)])?.lease_id;
     const hasNeighbour = own && apartFrom(own, instances).some((each) => each.id !== own.id && isAtSiteOf(own, each));
     if (!this.sharesAddress) this.#site = hasNeighbour ? 'maybe-shared' : 'own';
@@ -110,12 +116,23 @@ export class FollowedProcess {
     else if (former) {
       if (own?.draining && workersOf(own, instances).some(({ draining }) => !draining)) this.#noteLoneDrain();
       this.#follow(former, instances);
+      this.#followOtherId(instances);
       if (!this.#drainsAlone) this.#followWorker(instances);
     }
     this.leftovers = instances
       .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
       .map(({ name, id }) => `${name}/${id}`);
     return { instances, own: listed() };
+  }
+
+  /** The end of a drain returns the earlier ids to the traffic, if the registry knows them as ids of this process. */
+  async reviewLeftovers(): Promise<void> {
+    if (this.leftovers.length === 0) return;
+    const { client, stopped: signal } = this.#context;
+    // The restart has ended, so a failed read costs only a warning.
+    const instances = await client.getInstances(this.#key.name, {}, { signal }).catch(() => []);
+    const drained = instances.filter(({ draining }) => draining).map(({ name, id }) => `${name}/${id}`);
+    this.leftovers = this.leftovers.filter((label) => drained.includes(label));
   }
 
   /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
@@ -144,6 +161,25 @@ export class FollowedProcess {
     if (successor && this.#site === 'maybe-shared' && !needsHeartbeats(former)) this.#site = 'contested';
     this.#latest = (!this.hasUnclearSuccessor && successor) || former;
     this.#key = { name: this.#key.name, id: this.#latest.id };
+  }
+
+  /**
+   * Before the drain, any listed id stands for a process whose followed id has left. After it, a new id that has got the drain
+   * is the restarted process.
+   */
+  #followOtherId(instances: readonly InstanceRecord[]): void {
+    const [former, oldIds] = [this.#latest, this.#oldIds];
+    if (!former || (!oldIds && instances.some(({ id }) => id === former.id))) return;
+    const process = processOf(former);
+    const candidates = findLookalikes(former, instances).filter((each) =>
+      oldIds
+        ? each.draining && !oldIds.has(each.id) && !this.#ids.has(each.id)
+        : process !== undefined && processOf(each) === process,
+    );
+    const next = newestOf(candidates);
+    if (!next) return;
+    this.#latest = next;
+    this.#key = { name: next.name, id: next.id };
   }
 
   /** Below feature level 14, the registry takes workers for peers, so the drain stays with the named id. */

@@ -15,8 +15,8 @@ import type { DrainContext } from './progress.ts';
 import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
-import { Run } from './run.ts';
-import { refuseSecondId } from './second-id.ts';
+import { Run, type RunUpdate } from './run.ts';
+import { findLookalikes, refuseSecondId } from './second-id.ts';
 import { downSince, possibleReturnOf, predecessorsInUse, recordOf, removalsOf } from './succession.ts';
 import { drainBesideSuspects, type PlainDrain } from './suspects.ts';
 import {
@@ -120,7 +120,10 @@ export class InstanceTarget implements RestartTarget {
     const found = await this.#process.find();
     const { instances, own } = found;
     this.#refuseIfMoved(found);
-    if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, instances, request);
+    // The drain of a listed id may cover its lookalikes, so `#claim` judges those after the write.
+    const lookalikes = own ? findLookalikes(own, instances) : [];
+    const others = instances.filter((each) => !lookalikes.includes(each));
+    if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, others, request);
     const seen = this.#readingOf(found);
     if (seen) {
       await this.#purpose.note(seen);
@@ -174,10 +177,23 @@ export class InstanceTarget implements RestartTarget {
     });
     if (wasInUse) this.#waitWith(taken);
     else if (own && revision > own.revision && this.#state.claim === 'nothing') this.#waitWith('share');
-    this.#process.noteDrain(instances);
+    const drained = await this.#withDrainsOfLookalikes(instances);
+    this.#process.noteDrain(drained);
     // For a drained id, only the write has shown that no successor has replaced it.
-    if (this.#latest) refuseSecondId(this.#latest, instances, request);
+    if (this.#latest) refuseSecondId(this.#latest, drained, request);
     return revision;
+  }
+
+  /** Returns the instances from before the drain, with the ids as drained that the registry has drained together with it. */
+  async #withDrainsOfLookalikes(before: readonly InstanceRecord[]): Promise<readonly InstanceRecord[]> {
+    const { client, stopped: signal } = this.#restart;
+    const inUse = this.#latest ? findLookalikes(this.#latest, before).filter(({ draining }) => !draining) : [];
+    if (inUse.length === 0) return before;
+    const after = await client.getInstances(this.#key.name, {}, { signal });
+    const stillInUse = new Set(after.filter(({ draining }) => !draining).map(({ id }) => id));
+    return before.map((each) =>
+      inUse.includes(each) && !stillInUse.has(each.id) ? { ...each, draining: true } : each,
+    );
   }
 
   /** A dead id gets its turn without the guard, so the command must not stop a process that serves under another id. */
@@ -332,9 +348,12 @@ export class InstanceTarget implements RestartTarget {
     return `. If it has returned as ${added.id}, give it a fixed id: a new id is recognised only at the same address`;
   }
 
-  finish(step?: 'cancel'): Promise<MaintenanceResult> {
+  async finish(step?: 'cancel'): Promise<MaintenanceResult> {
     const { client, request } = this.#restart;
-    return this.run.end((update) => client.setMaintenance({ ...this.#key, ...update, force: request.force }), step);
+    const write = (update: RunUpdate) => client.setMaintenance({ ...this.#key, ...update, force: request.force });
+    const result = await this.run.end(write, step);
+    await this.#process.reviewLeftovers();
+    return result;
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {

@@ -2,10 +2,12 @@
 
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import { apartFrom } from '../../shared/model/drains/servers.ts';
+import { apartFrom, serverOf } from '../../shared/model/drains/servers.ts';
 import { endpointOf } from '../../shared/model/endpoints.ts';
+import { checkTargetsKey } from '../../shared/model/nodes/hosted.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { sendsOwnHeartbeats } from './evidence.ts';
 import { isAtSiteOf } from './succession.ts';
 import type { DrainRequest } from './target.ts';
 
@@ -23,6 +25,35 @@ function hasOwnHost(one: InstanceRecord, other: InstanceRecord): boolean {
 function mayBeOneProcess(older: InstanceRecord, newer: InstanceRecord): boolean {
   if (needsHeartbeats(older) || older.source || !isAtSiteOf(older, newer)) return false;
   return !(hasOwnHost(older, newer) && hasOwnHost(newer, older));
+}
+
+/** Whether the registry may know further ids of this instance's process. Only an id from Consul's API ends with a hash. */
+function mayHaveOtherIds(record: InstanceRecord): boolean {
+  const isFromConsul = record.permanent === true && /-[\da-f]{12}$/.test(record.id);
+  return isFromConsul && !record.source && !sendsOwnHeartbeats(record) && serverOf(record) === undefined;
+}
+
+const targetsOf = ({ checks = [], metadata }: InstanceRecord): string =>
+  JSON.stringify([
+    metadata[checkTargetsKey],
+    ...new Set(
+      checks
+        .filter(isProbed)
+        .map(({ target }) => target)
+        .sort(),
+    ),
+  ]);
+
+/**
+ * Returns the other ids that the registry may take for the process of `own`. The records cannot settle that, but the registry
+ * drains all ids of a process together.
+ */
+export function findLookalikes(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord[] {
+  if (!mayHaveOtherIds(own)) return [];
+  return instances.filter(
+    (each) =>
+      each.id !== own.id && mayHaveOtherIds(each) && isAtSiteOf(own, each) && targetsOf(each) === targetsOf(own),
+  );
 }
 
 /** @throws CommandError if the process of `own` may keep its traffic under another id. That id may also be a peer. */

@@ -6,7 +6,7 @@ import { standardEnvironmentIn } from '../model/consul/meta.ts';
 import { hashOf } from '../model/consul/native-names.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
-import { type HostedInstance, paceOf } from '../model/nodes/hosted.ts';
+import { checkTargetsKey, type HostedInstance, paceOf } from '../model/nodes/hosted.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from '../model/nodes/node-times.ts';
 import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from '../model/nodes/nodes.ts';
 import { type RefusedService, refusedKey } from '../model/nodes/refused-services.ts';
@@ -55,7 +55,7 @@ export function toHostedRegistration(hosted: HostedInstance): HostedRegistration
 
 export type RegistrationParts = ReturnType<typeof toRegistration>;
 
-function ofService({ node, checks }: HostedInstance, sent: unknown): RegistrationParts {
+function ofService({ node, checks, check_targets }: HostedInstance, sent: unknown): RegistrationParts {
   const service = parseService(sent, node.name, node.address);
   if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
   // The kinds and schemes of the checks decide whether the interface is REST, gRPC or TCP.
@@ -65,7 +65,12 @@ function ofService({ node, checks }: HostedInstance, sent: unknown): Registratio
   });
   const { body, compat } = toRegistration({ ...service, checks: hints });
   if (body.name === agentService) throw invalidService(`cannot be named "${agentService}", which stands for the nodes`);
-  return { body: { ...body, checks: undefined, metadata: { ...body.metadata, [nodeKey]: node.name } }, compat };
+  const metadata = {
+    ...body.metadata,
+    [nodeKey]: node.name,
+    ...(check_targets && { [checkTargetsKey]: check_targets }),
+  };
+  return { body: { ...body, checks: undefined, metadata }, compat };
 }
 
 /** No service has an empty id, so `consulKey` finds the node's own instance under that id. */

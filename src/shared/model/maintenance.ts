@@ -14,9 +14,18 @@ export interface Maintenance {
 
 /**
  * Who can hold a drain: an operator or a restart of the instance, an operator or a restart of its node, Consul's
- * maintenance mode, and a successor with another id. `state/registry/drains/holders.ts` has their rules.
+ * maintenance mode, a successor with another id, and the maintenance of another id of the same process.
+ * `state/registry/drains/holders.ts` has their rules.
  */
-export const drainHolders = ['operator', 'restart', 'node', 'node-restart', 'maintenance', 'successor'] as const;
+export const drainHolders = [
+  'operator',
+  'restart',
+  'node',
+  'node-restart',
+  'maintenance',
+  'successor',
+  'other-id',
+] as const;
 
 export type DrainHolder = (typeof drainHolders)[number];
 
@@ -35,7 +44,7 @@ export interface StoredMaintenance extends Maintenance {
   /** The runs of the holders `restart` and `node-restart`. A caller need not name its run, and cannot before feature level 11. */
   readonly run?: StoredRun | undefined;
   readonly nodeRun?: StoredRun | undefined;
-  /** True for a worker that an operator's drain has named. The other workers of its server only share that drain. */
+  /** True for the instance that an operator's drain has named. The other workers or ids of its server only share that drain. */
   readonly isNamed?: true | undefined;
 }
 

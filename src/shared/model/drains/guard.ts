@@ -11,6 +11,7 @@ import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minimumIn, minUpOf } from './min-up.ts';
+import { findRepeatedProcesses } from './processes.ts';
 import { type Server, serversOf, workersOf } from './servers.ts';
 
 /** A header without `consul_name` counts as spelled like its native name. */
@@ -29,8 +30,8 @@ const maxLabelCharacters = 80;
 /** No watch reports the heartbeat with which a replaced instance counts again, so a waiting drain asks this often. */
 const replacedRetrySeconds = 2;
 
-/** What leaves with a drain. Below feature level 14, the state machine knows only registrations. */
-export type DrainedUnit = 'servers' | 'registrations';
+/** What leaves with a drain. The state machine knows servers from feature level 14 on, and processes from level 15 on. */
+export type DrainedUnit = 'processes' | 'servers' | 'registrations';
 
 /** An instance is `replaced` if it has sent no heartbeat since another one took its address. */
 export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown' | 'replaced';
@@ -49,6 +50,8 @@ export interface Shortfall {
   readonly min_up: number;
   /** The number of the service's local instances in the environment, including those that were to be drained. */
   readonly instances: number;
+  /** True if a process has several ids, and absent otherwise. All numbers and lists have only one id of each process. */
+  readonly has_earlier_ids?: boolean;
   /** True if several workers of one server would leave together, and absent otherwise. */
   readonly has_workers?: boolean;
   /** The ids of the instances that would remain up. */
@@ -119,14 +122,15 @@ export function shortfallOf(
   instances: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
-  unit: DrainedUnit = 'servers',
+  unit: DrainedUnit = 'processes',
 ): Shortfall | null {
   const drained = new Set(ids);
   const local = instances.filter(isLocal);
   const named = local.filter((each) => drained.has(registrationOf(each).id));
-  const guarded = [...named, ...(unit === 'servers' ? named.flatMap((each) => workersOf(each, local)) : [])].filter(
-    isGuarded,
-  );
+  const guarded = [
+    ...named,
+    ...(unit !== 'registrations' ? named.flatMap((each) => workersOf(each, local)) : []),
+  ].filter(isGuarded);
   for (const spelling of [...new Set(guarded.map(({ consul_name }) => consul_name))].sort()) {
     const alike = guarded.filter(({ consul_name }) => consul_name === spelling);
     for (const environment of [...new Set(alike.map(environmentOf))].sort()) {
@@ -160,17 +164,20 @@ export function countOf(
   listed: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
-  unit: DrainedUnit = 'servers',
+  unit: DrainedUnit = 'processes',
 ): Shortfall {
   const environment = subject.metadata.environment ?? assumedEnvironment;
   const alike = spelledLike(subject, listed);
   const minimum = Math.max(minimumIn(environment, requested), minimumOf(alike, environment));
-  const instances = unit === 'servers' && countTogether(listed, environment, requested) ? listed : alike;
+  const instances = unit !== 'registrations' && countTogether(listed, environment, requested) ? listed : alike;
   const local = instances.filter((each) => isLocalIn(each, environment));
-  const all: readonly Unit[] = unit === 'servers' ? serversOf(local) : local.map((each) => ({ instances: [each] }));
-  const drained = new Set(ids);
+  const all: readonly Unit[] =
+    unit !== 'registrations' ? serversOf(local) : local.map((each) => ({ instances: [each] }));
+  const repeated = unit === 'processes' ? findRepeatedProcesses(local) : [];
+  const ofProcesses = repeated.map((process) => process.map((each) => registrationOf(each).id));
+  const drained = new Set([...ids, ...ofProcesses.filter((each) => each.some((id) => ids.includes(id))).flat()]);
   const leaves = (server: Unit): boolean => server.instances.some((each) => drained.has(registrationOf(each).id));
-  const others = all.filter((server) => !leaves(server)).flatMap(judged);
+  const others = onePerProcess(all.filter((server) => !leaves(server)).flatMap(judged), ofProcesses);
   const counting = others.filter(({ why }) => why === null);
   const uncounted = others.filter(({ why }) => why !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
@@ -182,7 +189,8 @@ export function countOf(
     service: subject.name,
     environment,
     min_up: minimum,
-    instances: local.length,
+    instances: local.length - repeated.flat().length + repeated.length,
+    ...(repeated.length > 0 && { has_earlier_ids: true }),
     ...(all.some((server) => server.instances.length > 1 && leaves(server)) && { has_workers: true }),
     counting: firstCounting.map(({ id }) => id),
     counting_total: counting.length,
@@ -222,6 +230,19 @@ function judged({ instances, isReplaced }: Unit): Judged[] {
     instance,
     why: whyNotCounted(instance) ?? (isReplaced ? 'replaced' : null),
   }));
+}
+
+/** Keeps one id of each of these processes: the last one that counts, or else the last one. */
+function onePerProcess(all: readonly Judged[], processes: readonly (readonly string[])[]): readonly Judged[] {
+  if (processes.length === 0) return all;
+  const counting = new Set(all.filter(({ why }) => why === null).map(({ id }) => id));
+  const surplus = new Set(
+    processes.flatMap((ids) => {
+      const kept = ids.findLast((id) => counting.has(id)) ?? ids.at(-1);
+      return ids.filter((id) => id !== kept);
+    }),
+  );
+  return all.filter(({ id }) => !surplus.has(id));
 }
 
 function registrationOf(instance: AnyInstance): RegistrationHeader {

@@ -17,6 +17,7 @@ export function shortfallText(shortfall: Shortfall): string {
   return [
     `${service} needs ${needed}${place}, and ${remaining(shortfall)} would remain.`,
     ...(shortfall.has_workers ? ['All workers of a server leave together.'] : []),
+    ...(shortfall.has_earlier_ids ? ['Ids with the same node, address and checks count as one instance.'] : []),
     ...named.map((each) => uncountedText(each, shortfall)),
     ...(more > 0 ? [`${more} more ${more === 1 ? 'instance does' : 'instances do'} not count.`] : []),
     ...(failing

@@ -12,7 +12,7 @@ import { type Located, siteOf } from './addresses.ts';
 /** The workers of one server have the same text under this key of the metadata. An address cannot show that they are one. */
 export const serverKey = 'manifest_server';
 
-type Listed = InstanceHeader | InstanceRecord;
+export type Listed = InstanceHeader | InstanceRecord;
 
 export interface Server<Each> {
   /** The only instance of the server, or its workers. */
@@ -100,7 +100,7 @@ function successorAmong<Each>(lives: readonly Life<Each>[]): Life<Each> | undefi
   return ordered.at(-1);
 }
 
-function locatedOf(instance: Listed | Located): Located {
+export function locatedOf(instance: Listed | Located): Located {
   if (!('registration' in instance)) return instance;
   return instance.registration.locate?.() ?? unpackRegistration(instance.registration);
 }

@@ -57,17 +57,18 @@ const check = z.object(
   { error: 'must be an object' },
 );
 
-const claimId = text.regex(/^\w{1,64}$/, 'must have 1 to 64 letters and digits');
+const shortId = text.regex(/^\w{1,64}$/, 'must have 1 to 64 letters and digits');
 
 /** Unknown fields are ignored, because an agent can run a newer release than the members. */
 const hostedInstance = z.object(
   {
     node,
-    claim: z.object({ id: claimId, previous: claimId.optional() }, { error: 'must be an object with id' }).optional(),
+    claim: z.object({ id: shortId, previous: shortId.optional() }, { error: 'must be an object with id' }).optional(),
     service: z.record(z.string(), z.unknown(), { error: 'must be a service, or null for the node' }).nullable(),
     checks: z
       .array(check, { error: 'must be an array' })
       .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not have two checks with one id'),
+    check_targets: shortId.optional(),
     refused: z
       .array(
         z.object({

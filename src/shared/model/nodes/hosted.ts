@@ -15,11 +15,17 @@ export const claimParameter = 'hosted-claim';
 /** The limit for the checks of one service together with the checks of its node. */
 export const maxHostedChecks = 31;
 
+/** The key of the metadata under which the members store `HostedInstance.check_targets`. */
+export const checkTargetsKey = 'manifest_check_targets';
+
+/** A TTL check makes no probe that could take time, so the agent sends this timeout in seconds for it. */
+export const ttlCheckTimeout = 1;
+
 export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as const;
 
 export type HostedCheckKind = (typeof hostedCheckKinds)[number];
 
-/** These options show how soon the agent notices a change. A TTL check has its TTL as its interval and its timeout. */
+/** These options show how soon the agent notices a change. A TTL check has its TTL as its interval. */
 export type CheckPace = Pick<CheckBody, 'interval' | 'timeout' | (typeof thresholdFields)[number]>;
 
 export function paceOf(check: CheckPace): CheckPace {
@@ -65,6 +71,11 @@ export interface HostedInstance {
   readonly refused?: readonly RefusedService[] | undefined;
   /** The member adds the check `serfHealth`. */
   readonly checks: readonly HostedCheck[];
+  /**
+   * A hash of the targets of the service's checks, which the members do not see otherwise. The agent sends it only if its
+   * instances of this service at this address have different targets, as behind a proxy, and so are different processes.
+   */
+  readonly check_targets?: string | undefined;
   /**
    * The reason of the maintenance of the service or of its node, or `null` if there is none. Without this field, the
    * maintenance stays as the members have it. A maintenance of the node's own instance begins for all its services at once.

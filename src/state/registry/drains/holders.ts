@@ -23,6 +23,7 @@ const endedBy: Readonly<Record<DrainHolder, readonly DrainHolder[]>> = {
   'node-restart': ['node-restart'],
   maintenance: ['maintenance'],
   successor: ['successor'],
+  'other-id': ['other-id'],
 };
 
 export function holderOf({ holder, restart }: SetMaintenanceCommand, scope: DrainScope): DrainHolder {

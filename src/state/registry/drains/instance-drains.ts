@@ -1,6 +1,7 @@
 import { crossingOf } from '../../../shared/model/access/environments.ts';
 import { hasPeerAtAddress, siteOfHeader } from '../../../shared/model/drains/addresses.ts';
-import { isLaterStep } from '../../../shared/model/drains/runs.ts';
+import { processesLevel, processOf } from '../../../shared/model/drains/processes.ts';
+import { isLaterStep, type StoredRun } from '../../../shared/model/drains/runs.ts';
 import { apartFrom, serverOf, workersOf } from '../../../shared/model/drains/servers.ts';
 import type {
   CommandRefusal,
@@ -11,6 +12,7 @@ import type {
 } from '../../../shared/model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../../shared/model/maintenance.ts';
 import type { Registration } from '../../../shared/model/records.ts';
+import { isInMaintenance } from '../../../shared/model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
@@ -20,6 +22,13 @@ import type { Tombstones } from '../memories.ts';
 import type { Departure } from './departures.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
+import {
+  afterSharedMaintenance,
+  drainForNewId,
+  findOtherIds,
+  resumesMaintenance,
+  withSharedMaintenance,
+} from './process-drains.ts';
 import { protectedRemainsOf, shortHashOf, siteHashOf, withRemains } from './removed-drains.ts';
 import { cancelled, isOfSameServer, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
@@ -59,11 +68,13 @@ export class InstanceDrains {
   set(command: SetMaintenanceCommand, via?: Via): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return this.#setOfRemoved(command);
+    if (via === 'server' && command.holder && this.#processOf(previous.registration))
+      return this.#shareMaintenance(previous, command.draining === true);
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
     const scope = via === 'node' ? 'node' : isApart ? 'hosted' : 'instance';
     const { stored: after, isChanged } = this.#after(command, previous.maintenance, scope);
     const isNamed =
-      !via && command.draining && holderOf(command, scope) === 'operator' && this.#isWorker(previous.registration);
+      !via && command.draining && holderOf(command, scope) === 'operator' && this.#sharesDrain(previous.registration);
     const next = isNamed && after ? storedMaintenance({ ...after, isNamed }) : after;
     const stored = command.run?.step === 'renew' ? next : this.#withServer(previous, this.#withSharing(previous, next));
     const { draining, weight } = stored ?? inService;
@@ -73,20 +84,33 @@ export class InstanceDrains {
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
   }
 
+  #shareMaintenance(previous: Instance, begins: boolean): CommandResult {
+    const stored = begins
+      ? withSharedMaintenance(previous.maintenance, this.#host.wallMs)
+      : afterSharedMaintenance(previous, this.#otherIdsOf(previous.registration));
+    const isChanged = stored !== previous.maintenance;
+    if (isChanged) this.#store(previous, stored);
+    const { draining, weight } = stored ?? inService;
+    return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
+  }
+
   /** The run remembers a shared address, because the other instances may be gone at the moment when one registers again. */
   #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.sharesAddress) return stored;
     const site = siteOfHeader(instance);
     const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.headers() ?? [])];
     const atSite = listed.filter((each) => siteOfHeader(each) === site).map(instanceOf);
-    const others = this.#isWorker(instance.registration) ? apartFrom(instance, atSite) : atSite;
+    const process = this.#processOf(instance.registration);
+    const apart = process ? atSite.filter(({ registration }) => processOf(registration) !== process) : atSite;
+    const others = this.#isWorker(instance.registration) ? apartFrom(instance, atSite) : apart;
     return hasPeerAtAddress(instance, others) ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
   }
 
-  /** The run remembers its server, because the tombstone of a worker does not. */
+  /** The run remembers its server, because a tombstone does not. */
   #withServer({ registration }: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
-    const server = stored?.run && !stored.run.server && this.#isWorker(registration) && serverOf(registration);
-    return server && stored?.run ? { ...stored, run: { ...stored.run, server: shortHashOf(server) } } : stored;
+    if (!stored?.run || stored.run.server) return stored;
+    const server = this.#isWorker(registration) ? serverOf(registration) : this.#processOf(registration);
+    return server ? { ...stored, run: { ...stored.run, server: shortHashOf(server) } } : stored;
   }
 
   /** A source and a host agent decide about the drains of their instances one by one. */
@@ -94,6 +118,23 @@ export class InstanceDrains {
     if (this.#host.featureLevel < serversLevel || registration.source || registration.compat?.consul.hosted)
       return false;
     return serverOf(registration) !== undefined;
+  }
+
+  #processOf(registration: Registration): string | undefined {
+    return this.#host.featureLevel >= processesLevel ? processOf(registration) : undefined;
+  }
+
+  #otherIdsOf(own: Registration): Instance[] {
+    return this.#host.featureLevel >= processesLevel ? findOtherIds(this.#catalog, own) : [];
+  }
+
+  #sharesDrain(own: Registration): boolean {
+    return this.#isWorker(own) || this.#otherIdsOf(own).length > 0;
+  }
+
+  /** Returns the listed instances that share the drain of `own`. An instance has either other workers or other ids. */
+  #beside(own: Registration): Instance[] {
+    return [...this.#workersBeside(own), ...this.#otherIdsOf(own)];
   }
 
   /** Returns the listed workers of the same server, without the id of `own`. */
@@ -105,16 +146,17 @@ export class InstanceDrains {
   }
 
   /**
-   * Returns `id`, and the ids that share its drain: the other workers of its server, also those that have left during a
-   * restart. A leader comes last, so that no worker is elected just before its own drain.
+   * Returns `id`, and the ids that share its drain: the other workers of its server or the other ids of its process, also
+   * those that have left during a restart. A leader comes last, so that no worker is elected just before its own drain.
    */
   idsOfServer(name: string, id: string): string[] {
     const listed = this.#catalog.find(name, id);
+    if (listed && this.#processOf(listed.registration) && resumesMaintenance(listed)) return [id];
     const run = listed ? listed.maintenance?.run : this.#tombstones.find(name, id)?.drain?.settings.run;
     const ofRun = run?.server
       ? this.restartingOf(name).filter(({ settings }) => isOfSameServer(run, settings.run))
       : [];
-    const workers = listed ? this.#workersBeside(listed.registration).map(({ registration }) => registration) : [];
+    const workers = listed ? this.#beside(listed.registration).map(({ registration }) => registration) : [];
     const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
     return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
   }
@@ -219,9 +261,18 @@ export class InstanceDrains {
       : withRemains(listed, tombstone, registration, leaseId, this.#host);
     const workers = this.#workersToFollow(registration, own);
     if (workers.length > 0) return this.#asWorker(registration, own, workers);
-    const predecessors = holdersOf(own).includes('restart') ? [] : this.#restartingAt(registration);
+    const joined = this.#asIdOfProcess(registration, own);
+    const predecessors = holdersOf(joined).includes('restart') ? [] : this.#restartingAt(registration);
     for (const each of predecessors) this.#retire(each);
-    return withDrain(own, drainAfterRemoval(predecessors[0]?.settings));
+    return predecessors.length > 0 ? withDrain(own, drainAfterRemoval(predecessors[0]?.settings)) : joined;
+  }
+
+  /** A new id of a drained process drains too. This searches the service only if there is any drain. */
+  #asIdOfProcess(registration: Registration, own: Instance['maintenance']): Instance['maintenance'] {
+    if (!registration.compat || !this.#catalog.service(registration.name)?.draining) return own;
+    const drain = drainForNewId(own, this.#otherIdsOf(registration));
+    if (drain?.run) this.#forgetRemoved(registration.name, drain.run);
+    return withDrain(own, drain && { ...drain, run: drain.run ?? own?.run });
   }
 
   /** Returns the workers whose drain a new worker must follow. It searches the service only if there is any drain. */
@@ -240,10 +291,14 @@ export class InstanceDrains {
   ): Instance['maintenance'] {
     const drain = workers.find(({ maintenance }) => maintenance?.draining)?.maintenance;
     if (!drain && holdersOf(own).includes('restart')) return own;
-    // The listed workers keep the run, so the workers that have left need not.
-    for (const each of this.restartingOf(name))
-      if (each.removedAtMs !== undefined && isOfSameServer(drain?.run, each.settings.run)) this.#retire(each);
+    this.#forgetRemoved(name, drain?.run);
     return withDrain(own && heldOnlyBy(own, []), drain && { ...drain, isNamed: own?.isNamed });
+  }
+
+  /** The listed instances of a server keep its run, so the instances that have left need not. */
+  #forgetRemoved(name: string, run: StoredRun | undefined): void {
+    for (const each of this.restartingOf(name))
+      if (each.removedAtMs !== undefined && isOfSameServer(run, each.settings.run)) this.#retire(each);
   }
 
   /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
@@ -270,13 +325,19 @@ export class InstanceDrains {
     this.#bury(plain);
   }
 
+  afterRemoval(removed: Instance, cause: Tombstone['cause']): void {
+    if (isInMaintenance(removed))
+      for (const each of this.#otherIdsOf(removed.registration)) this.#shareMaintenance(each, false);
+    this.#endNamedDrain(removed, cause);
+  }
+
   /**
-   * A plain drain ends when its instance leaves, so the other workers return to traffic when no named worker is left.
-   * Workers that have fallen silent together with it keep the drain, as one process would until it returns.
+   * A plain drain ends when its instance leaves, so the other workers or ids return to traffic when no named one is left.
+   * Those that have fallen silent together with it keep the drain, as one process would until it returns.
    */
-  afterRemoval({ registration, maintenance }: Instance, cause: Tombstone['cause']): void {
+  #endNamedDrain({ registration, maintenance }: Instance, cause: Tombstone['cause']): void {
     if (!maintenance?.isNamed || holdersOf(drainAfterRemoval(maintenance)).includes('operator')) return;
-    const workers = this.#workersBeside(registration);
+    const workers = this.#beside(registration);
     if (workers.some((each) => each.maintenance?.isNamed)) return;
     if (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) return;
     for (const each of workers)

@@ -7,6 +7,7 @@ import {
   type Shortfall,
   shortfallOf,
 } from '../../../shared/model/drains/guard.ts';
+import { findRepeatedProcesses, processesLevel } from '../../../shared/model/drains/processes.ts';
 import type { StoredRun } from '../../../shared/model/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
@@ -19,8 +20,10 @@ import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
 
-export const unitAt = ({ featureLevel }: Now): DrainedUnit =>
-  featureLevel >= serversLevel ? 'servers' : 'registrations';
+export function unitAt({ featureLevel }: Now): DrainedUnit {
+  if (featureLevel >= processesLevel) return 'processes';
+  return featureLevel >= serversLevel ? 'servers' : 'registrations';
+}
 
 /** @param listed all instances of one service */
 export function shortfallFor(
@@ -34,14 +37,25 @@ export function shortfallFor(
   const shortfall = shortfallOf(instances, ids, min_up, unitAt(now));
   if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
   if (shortfall || !restart) return shortfall;
-  for (const instance of instances) {
+  for (const instance of withLongestFailures(
+    instances.filter((each) => ids.includes(each.registration.id)),
+    now,
+  )) {
     const { id } = instance.registration;
-    if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
+    if (instance.maintenance?.draining || isGuarded(instance)) continue;
     const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now));
     const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
     if (refusal) return refusal;
   }
   return null;
+}
+
+/** Keeps one id of each process: the one that has failed for longest. In a crash loop, the newest id has always just failed. */
+function withLongestFailures(instances: readonly InstanceHeader[], now: Now): InstanceHeader[] {
+  const surplus = (unitAt(now) === 'processes' ? findRepeatedProcesses(instances) : []).flatMap((process) =>
+    process.toSorted((one, other) => failedMsOf(other, now) - failedMsOf(one, now)).slice(1),
+  );
+  return instances.filter((each) => !surplus.includes(each));
 }
 
 /**

@@ -63,9 +63,9 @@ export class DrainDriver extends MachineDriver {
     return textOf(this.apply({ type: 'set-maintenance', name: 'web', id, ...update }).result);
   }
 
-  setNode(update: Update & { readonly draining: boolean }): string {
+  setNode(update: Update & { readonly draining: boolean }, node = 'h1'): string {
     const services = [{ name: 'web' }, { name: agentService }];
-    return textOf(this.apply({ type: 'set-node-maintenance', node: 'h1', services, ...update }).result);
+    return textOf(this.apply({ type: 'set-node-maintenance', node, services, ...update }).result);
   }
 
   web(id: string): Instance {

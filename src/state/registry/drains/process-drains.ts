@@ -1,0 +1,70 @@
+/** Says which parts of a drain the ids of one process share. `shared/model/drains/processes.ts` says which ids those are. */
+
+import { owningNodeOf } from '../../../shared/model/access/node-limits.ts';
+import { processOf } from '../../../shared/model/drains/processes.ts';
+import type { Instance } from '../../../shared/model/machine.ts';
+import { type DrainHolder, holdersOf, inService } from '../../../shared/model/maintenance.ts';
+import { isSilence } from '../../../shared/model/nodes/nodes.ts';
+import type { Registration } from '../../../shared/model/records.ts';
+import { isInMaintenance } from '../../../shared/model/traffic.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
+import { heldOnlyBy, without } from './holders.ts';
+
+const sharedMaintenanceNote = 'another id of this process is in maintenance';
+
+const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean => holdersOf(maintenance).includes(holder);
+
+/** Returns the listed instances of the process of `own`, without the id of `own` and the ids that a successor has replaced. */
+export function findOtherIds(catalog: ReadonlyCatalog, own: Registration): Instance[] {
+  const [process, node] = [processOf(own), owningNodeOf(own)];
+  if (process === undefined) return [];
+  return [...(catalog.service(own.name)?.headers() ?? [])]
+    .filter(({ registration }) => registration.owningNode === node && registration.id !== own.id)
+    .map(instanceOf)
+    .filter((each) => processOf(each.registration) === process && !isHeldBy(each, 'successor'));
+}
+
+/**
+ * Whether a host agent is registering this instance again with a stored maintenance, as after a restore. That maintenance
+ * may have been meant for an earlier process, so it does not reach the other ids.
+ */
+export function resumesMaintenance({ registration, checks: [ofAgent] = [] }: Instance): boolean {
+  return registration.compat?.consul.hosted !== undefined && ofAgent?.status === 'critical' && !isSilence(ofAgent);
+}
+
+/**
+ * Returns the part of a drain that a new id takes from the other ids of its process. Consul's maintenance is no such part:
+ * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once.
+ */
+export function drainForNewId(own: Instance['maintenance'], others: readonly Instance[]): Instance['maintenance'] {
+  const drain = (others.find((each) => isHeldBy(each, 'restart')) ?? others[0])?.maintenance;
+  const isParked = others.every((each) => isHeldBy(each, 'operator'));
+  const holders = holdersOf(drain).filter(
+    (each) => (each === 'restart' || (each === 'operator' && isParked)) && !holdersOf(own).includes(each),
+  );
+  // The new id counts as named, so that the drain outlasts the removal of the earlier ids.
+  return drain && heldOnlyBy({ ...withoutSharedNote(drain), isNamed: true }, holders);
+}
+
+/**
+ * Returns the settings of an id when another id of its process begins a maintenance. A host agent would end the maintenance
+ * of every id that it does not know to be in one, so the other ids get a holder of their own.
+ */
+export function withSharedMaintenance(stored: Instance['maintenance'], wallMs: number): Instance['maintenance'] {
+  const holders = holdersOf(stored);
+  if (holders.includes('other-id')) return stored;
+  const begun = { ...inService, note: sharedMaintenanceNote, drainedAtMs: wallMs, ...stored };
+  return heldOnlyBy(begun, [...holders, 'other-id']);
+}
+
+/** Returns the settings of an id after the end of a maintenance of its process. They stay if another id is still in one. */
+export function afterSharedMaintenance(instance: Instance, others: readonly Instance[]): Instance['maintenance'] {
+  const { maintenance } = instance;
+  if (!maintenance || !isHeldBy(instance, 'other-id') || others.some(isInMaintenance)) return maintenance;
+  return without(withoutSharedNote(maintenance), 'other-id');
+}
+
+function withoutSharedNote<Stored extends { readonly note?: string | undefined }>(stored: Stored): Stored {
+  return stored.note === sharedMaintenanceNote ? { ...stored, note: undefined } : stored;
+}
