@@ -2,7 +2,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../shared/model/drains/addresses.ts';
 import { isGuarded } from '../../shared/model/drains/guard.ts';
-import { processOf } from '../../shared/model/drains/processes.ts';
+import { otherIdsOf } from '../../shared/model/drains/processes.ts';
 import { apartFrom, workersOf } from '../../shared/model/drains/servers.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
@@ -170,12 +170,11 @@ export class FollowedProcess {
   #followOtherId(instances: readonly InstanceRecord[]): void {
     const [former, oldIds] = [this.#latest, this.#oldIds];
     if (!former || (!oldIds && instances.some(({ id }) => id === former.id))) return;
-    const process = processOf(former);
-    const candidates = findLookalikes(former, instances).filter((each) =>
-      oldIds
-        ? each.draining && !oldIds.has(each.id) && !this.#ids.has(each.id)
-        : process !== undefined && processOf(each) === process,
-    );
+    const candidates = oldIds
+      ? findLookalikes(former, instances).filter(
+          ({ id, draining }) => draining && !oldIds.has(id) && !this.#ids.has(id),
+        )
+      : otherIdsOf(former, instances);
     const next = newestOf(candidates);
     if (!next) return;
     this.#latest = next;

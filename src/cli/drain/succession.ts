@@ -3,6 +3,7 @@
 import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
 import { machineOf, sharesAddress, siteOf } from '../../shared/model/drains/addresses.ts';
 import { isGuarded } from '../../shared/model/drains/guard.ts';
+import { otherIdsOf } from '../../shared/model/drains/processes.ts';
 import { apartFrom, serversOf, workersOf } from '../../shared/model/drains/servers.ts';
 import { startOfCrashLoop } from '../../shared/model/drains/short-failures.ts';
 import type { PastChange } from '../../shared/model/history.ts';
@@ -54,7 +55,7 @@ export function newestOf(instances: readonly InstanceRecord[]): InstanceRecord |
   return instances.toSorted((one, other) => other.lease_id - one.lease_id)[0];
 }
 
-/** Returns the successor or the listed worker that has inherited the drain of an instance, or else the instance itself. */
+/** Returns the successor, worker or other id that has inherited the drain of an instance, or else the instance itself. */
 export async function findHeir(client: DrainClient, key: InstanceKey): Promise<InstanceKey> {
   const { name, id } = key;
   try {
@@ -65,8 +66,9 @@ export async function findHeir(client: DrainClient, key: InstanceKey): Promise<I
     const former = known.find((each) => each.id === id);
     const heir = former?.draining && !sharesAddress(former, apartFrom(former, known)) && successorOf(former, known);
     if (!heir) {
-      const worker = former && !listed.includes(former) && workersOf(former, listed).find(({ draining }) => draining);
-      return worker ? { name, id: worker.id } : key;
+      const hasLeft = former && !listed.includes(former);
+      const beside = hasLeft ? [...workersOf(former, listed), ...otherIdsOf(former, listed)] : [];
+      return { name, id: beside.find(({ draining }) => draining)?.id ?? id };
     }
     const { changes } = await client.history({
       services: [name],

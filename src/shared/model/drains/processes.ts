@@ -9,6 +9,7 @@ import { consulNameOf } from '../consul/spellings.ts';
 import { unpackRegistration } from '../instance-header.ts';
 import { checkTargetsKey, ttlCheckTimeout } from '../nodes/hosted.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
+import { isDefaultCheck } from '../nodes/service-defaults.ts';
 import type { InstanceRecord, Registration } from '../records.ts';
 import { addressOf, siteOf } from './addresses.ts';
 import { type Listed, locatedOf, serverOf } from './servers.ts';
@@ -47,8 +48,14 @@ function evidenceInRegistration({ compat, checks = [], metadata }: Registration)
 function evidenceInRecord(record: InstanceRecord): Evidence | undefined {
   const [ofAgent, ...reported] = record.checks ?? [];
   const node = ofAgent?.id === agentCheckId ? nodeNameOf(record) : undefined;
-  if (node === undefined || reported.some(({ timeout }) => timeout === ttlCheckTimeout)) return undefined;
-  return [node, record.metadata[checkTargetsKey]];
+  const mayHaveTtlCheck = reported.some((check) => check.timeout === ttlCheckTimeout && !isDefaultCheck(check));
+  return node === undefined || mayHaveTtlCheck ? undefined : [node, record.metadata[checkTargetsKey]];
+}
+
+/** Returns the other listed ids that certainly belong to the process of `own`, which need not be listed. */
+export function otherIdsOf(own: InstanceRecord, listed: readonly InstanceRecord[]): InstanceRecord[] {
+  const process = processOf(own);
+  return process === undefined ? [] : listed.filter((each) => each.id !== own.id && processOf(each) === process);
 }
 
 const isPermanent = (listed: Listed): boolean =>
