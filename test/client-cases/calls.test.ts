@@ -32,7 +32,10 @@ interface Step {
   stream?: 'read' | 'unread';
   session?: string;
   issue?: string;
-  at?: string;
+  at?: string | undefined;
+  redirects?: number;
+  location?: string;
+  ends?: number[];
   found?: string[];
   attempts?: Record<string, Count>;
   total?: Count;
@@ -52,6 +55,8 @@ function recordOf(given: { id: string }): InstanceRecord {
 class Scene {
   attempts: string[] = [];
   failed = 0;
+  readonly ends = new Set<unknown>();
+  #location: string | undefined;
   #nowMs = 0;
   #records: InstanceRecord[];
   readonly #balancer: Balancer;
@@ -87,6 +92,8 @@ class Scene {
   play(step: Step) {
     const { behave, change = {}, wait_ms = 0, time_out, calls = 0 } = step;
     [this.attempts, this.failed, this.#found] = [[], 0, step.found];
+    this.#location = step.location;
+    this.ends.clear();
     Object.assign(this.#behaviours, behave);
     Object.assign(this.#marks, step.serves);
     this.#records = this.#records.flatMap((each) => (change[each.id] === null ? [] : { ...each, ...change[each.id] }));
@@ -100,12 +107,21 @@ class Scene {
         const { paths = ['/'] } = step;
         const path = paths[this.#calls % paths.length]?.replace('*', String(this.#calls));
         this.#calls++;
-        this.#attempt(this.begin(step, path), step.issue, path);
+        this.#attempt(this.#beginAfterRedirects(step, path), step.issue, path);
       } catch (error) {
         expect(error).toMatchObject({ code: 'service_not_found' });
         this.failed++;
       }
     }
+  }
+
+  #beginAfterRedirects({ redirects = 0, ...step }: Step, path?: string): BalancedCall {
+    const call = this.begin(step, path);
+    if (redirects === 0) return call;
+    const at = new URL(call.url('/', '')).host;
+    this.attempts.push(at);
+    expect(call.repeatsAfter(307, null, '/')).toBe(false);
+    return this.#beginAfterRedirects({ ...step, at, redirects: redirects - 1 }, path);
   }
 
   #attempt(call: BalancedCall, session?: string, path = '/') {
@@ -122,8 +138,12 @@ class Scene {
       typeof behaviour === 'number' ? behaviour : outcomes[behaviour === 'closes_idle' ? 'breaks' : behaviour];
     const { mark } = call.target;
     const outcome = mark && mark !== (this.#marks[id] ?? mark) ? 'misdirected' : own;
-    if (call.repeatsAfter(outcome, session) || this.#resumes(call)) this.#attempt(call, session, path);
-    else if (outcome !== 200) this.failed++;
+    if (call.repeatsAfter(outcome, session, outcome === 307 ? this.#location : null) || this.#resumes(call)) {
+      this.#attempt(call, session, path);
+      return;
+    }
+    this.ends.add(outcome);
+    if (outcome !== 200) this.failed++;
   }
 
   #resumes(call: BalancedCall): boolean {
@@ -146,6 +166,7 @@ test.each(cases)('$title', ({ instances, zone, steps }) => {
     for (const [at, step] of steps.entries()) {
       scene.play(step);
       expectCount(scene.failed, step.failed ?? 0, `the failed calls of step ${at}`);
+      if (step.ends) expect([...scene.ends], `the outcomes of step ${at}`).toEqual(step.ends);
       if (step.tripped) expect(scene.tripped, `the tripped instances of step ${at}`).toEqual(step.tripped);
       if (step.total !== undefined) expectCount(scene.attempts.length, step.total, `the attempts of step ${at}`);
       for (const [id, count] of Object.entries(step.attempts ?? {}))

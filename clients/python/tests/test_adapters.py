@@ -293,6 +293,12 @@ class Httpx(unittest.TestCase):
             redirecting, reached = ([each.kind for each in self.seen[at::2]] for at in (0, 1))
             self.assertEqual((len(set(redirecting)), reached), (3, ["second"] * 4 if path == "sibling" else redirecting))
 
+    def test_a_redirect_to_a_broken_instance_continues_by_name(self) -> None:
+        for kind in ("good", "sick"):
+            self.register(kind)
+        self.assertEqual(self.call("sick", "GET", "http://billing/absolute"), [200] * 4)
+        self.assertIn(("sick", "x"), [(each.kind, each.path) for each in self.seen])
+
     def test_the_location_of_an_accepted_request_is_polled_at_its_instance(self) -> None:
         for kind in ("good", "second"):
             self.register(kind)

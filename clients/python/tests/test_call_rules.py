@@ -10,7 +10,7 @@ import threading
 import unittest
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional, Set
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -55,13 +55,24 @@ class Scene:
     def begin(self, step: Any, path: str = "/") -> Call:
         self.balancer.update(self.records)
         address = f"http://{step['at']}" if "at" in step else None
-        call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"), address)
+        method, is_stream = step.get("method", "GET"), "stream" in step
+        call = Call(self.balancer, method, path, "", step.get("key"), step.get("session"), address, is_stream=is_stream)
         call.is_final = step.get("stream") == "read"
+        return call
+
+    def begin_after_redirects(self, step: Any, path: str) -> Call:
+        call = self.begin(step, path)
+        for _ in range(step.get("redirects", 0)):
+            self.attempts.append(call.target.host)
+            assert not call.repeats_after(307, {"location": "/"})
+            call = self.begin({**step, "at": call.target.host}, path)
         return call
 
     def play(self, step: Any) -> None:
         self.attempts: List[str] = []
         self.failed, self.found = 0, step.get("found")
+        self.location = step.get("location")
+        self.ends: Set[Outcome] = set()
         self.behaviours.update(step.get("behave", {}))
         self.marks.update(step.get("serves", {}))
         changes = [(each, step.get("change", {}).get(each["id"], {})) for each in self.records]
@@ -77,7 +88,7 @@ class Scene:
             path = paths[self.calls % len(paths)].replace("*", str(self.calls))
             self.calls += 1
             try:
-                self.attempt(self.begin(step, path), step.get("issue"))
+                self.attempt(self.begin_after_redirects(step, path), step.get("issue"))
             except ServiceNotFoundError:
                 self.failed += 1
 
@@ -91,10 +102,11 @@ class Scene:
         if behaviour == "closes_idle":
             self.behaviours[host] = 200
         outcome: Outcome = "misdirected" if mark and mark != self.marks.get(host, mark) else OUTCOMES.get(behaviour, behaviour)
-        if call.repeats_after(outcome, session) or self.resumes(call):
+        if call.repeats_after(outcome, {"mcp-session-id": session or "", "location": self.location}) or self.resumes(call):
             self.attempt(call, session)
-        elif outcome != 200:
-            self.failed += 1
+            return
+        self.ends.add(outcome)
+        self.failed += outcome != 200
 
     def resumes(self, call: Call) -> bool:
         if not call.may_resume or not self.found:
@@ -119,6 +131,8 @@ class Rules(unittest.TestCase):
                         self.check(scene, step)
 
     def check(self, scene: Scene, step: Any) -> None:
+        if "ends" in step:
+            self.assertEqual(list(scene.ends), step["ends"], step)
         if "tripped" in step:
             self.assertEqual(scene.tripped(), step["tripped"], step)
         counts = [(scene.attempts.count(key), count) for key, count in step.get("attempts", {}).items()]
@@ -233,16 +247,14 @@ class Lookups(unittest.TestCase):
             call.end(outcome)
         return addresses
 
-    def test_a_pause_ends_the_repetitions_of_a_redirect_but_not_the_call_that_follows_it(self) -> None:
+    def test_the_repetitions_of_a_redirect_skip_their_instance_only_during_its_pause(self) -> None:
         target = self.begin().target
         url = self.redirect(target, "/job")
-        self.assertEqual(self.reached(url, 200, 503, 503, 503, 503)[:4], [target.address] * 4)
-        self.assertTrue(target.breaker.is_tripped)
-        self.assertNotIn(target.address, self.reached(url, 200))
+        self.assertEqual(self.reached(url, 200, 503, 503, 503), [target.address] * 4)
+        with mock.patch.object(target.breaker, "is_paused", return_value=True):
+            self.assertNotIn(target.address, self.reached(url, 200))
         target.breaker.reset()
-        self.assertEqual(set(self.reached(url, *[200] * 4)), {"http://a2", "http://b2"})
-        target.breaker.trip()
-        self.assertEqual(self.reached(self.redirect(target, "/job"), 200), [target.address])
+        self.assertEqual(self.reached(url, 200, 200), [target.address] * 2)
 
     def test_the_location_of_an_accepted_request_changes_only_if_it_has_the_base_path(self) -> None:
         plain, below = self.begin().target, self.add("shop", "http://h:1/api").target

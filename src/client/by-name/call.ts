@@ -7,6 +7,7 @@
 import { clashText } from '../../shared/model/consul/spellings.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { Balancer, Target } from './balancer.ts';
+import { LinkedInstance } from './linked-instance.ts';
 import { isShortage, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
 const maxAttempts = 3;
@@ -28,7 +29,7 @@ export interface RequestFacts {
   readonly resource: string;
   /** The registered address of the instance that the URL means, as after a redirect. */
   readonly address?: string | undefined;
-  /** This balancer has the instances that the caller's filter leaves out. Only `address` leads to one of them. */
+  /** This is set if the caller's filter leaves out the instance at `address`. It has the instances outside the filter. */
   readonly outsiders?: Balancer | undefined;
   readonly hasIdempotencyKey: boolean;
   /** This function exists for a body that can be read only once, and returns whether the reading has begun. */
@@ -43,10 +44,9 @@ export class BalancedCall {
   readonly #request: string;
   readonly #isBodyUsed: (() => boolean) | undefined;
   readonly #isSafe: boolean;
-  /** The instance that the URL or the session means. Another instance would answer 404 for its results and sessions. */
-  readonly #meant: Target | undefined;
-  /** The balancer of the meant instance, which must learn the outcome of an attempt there. */
-  readonly #balancerOfMeant: Balancer;
+  /** The instance that has issued the session. Another instance's 404 would make the caller give the session up. */
+  readonly #owner: Target | undefined;
+  readonly #linked: LinkedInstance | undefined;
   #attempts: { readonly target: Target; readonly outcome: Outcome }[] = [];
   #target: Target;
   /** Whether the current attempt costs a retry of the budget if it fails. */
@@ -59,16 +59,14 @@ export class BalancedCall {
   constructor(balancer: Balancer, facts: RequestFacts) {
     const { method, resource, address, outsiders, hasIdempotencyKey, isBodyUsed, session } = facts;
     this.#request = `${method} ${resource}`;
-    const addressed = address === undefined ? undefined : balancer.listedAt(address);
-    const outsider = address === undefined || addressed ? undefined : outsiders?.listedAt(address);
-    const meant = addressed ?? outsider ?? (session === null ? undefined : balancer.ownerOf(session));
-    const target = meant ?? balancer.choose();
+    this.#isSafe = isSafe(method, hasIdempotencyKey);
+    this.#owner = session === null ? undefined : balancer.ownerOf(session);
+    const mayLeave = this.#isSafe && !isBodyUsed && !this.#owner;
+    this.#linked = address === undefined ? undefined : findLinked(outsiders ?? balancer, address, mayLeave);
+    const target = this.#linked?.chooseFirst(balancer) ?? this.#owner ?? balancer.choose();
     if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;
-    this.#isSafe = isSafe(method, hasIdempotencyKey);
-    this.#meant = meant;
-    this.#balancerOfMeant = (outsider && outsiders) ?? balancer;
     this.#target = target;
     target.breaker.inFlight++;
   }
@@ -94,8 +92,20 @@ export class BalancedCall {
   /**
    * Ends the current attempt, and returns whether another attempt has begun.
    * @param session the value of the response's header `Mcp-Session-Id`
+   * @param location the value of the header `Location`, if the response is a redirect
    */
-  repeatsAfter(outcome: Outcome, session: string | null = null): boolean {
+  repeatsAfter(outcome: Outcome, session: string | null = null, location: string | null = null): boolean {
+    if (this.#continuesAfter(outcome, session)) return true;
+    const linked = this.#linked;
+    if (!linked || linked.is(this.#target) || !linked.returnsAfter(outcome, location)) return false;
+    // The way back ignores the budget, because the caller would otherwise get a 404 for a result that exists.
+    this.#isOnBudget = false;
+    this.#target = linked.target;
+    linked.target.breaker.inFlight++;
+    return true;
+  }
+
+  #continuesAfter(outcome: Outcome, session: string | null): boolean {
     const mayRepeat = (isUnseen(outcome) || (isUnserved(outcome) && this.#isSafe)) && !this.#isBodyUsed?.();
     this.#mayResume = false;
     const next = mayRepeat ? this.#nextAfter(outcome) : undefined;
@@ -113,7 +123,8 @@ export class BalancedCall {
   }
 
   #nextAfter(outcome: Outcome): Target | undefined {
-    if (this.#target === this.#meant && isUnserved(outcome)) return undefined;
+    if (this.#target === this.#owner && isUnserved(outcome)) return undefined;
+    if (this.#linked?.is(this.#target) && !this.#linked.leavesAfter(outcome)) return undefined;
     const attempts = this.#attempts;
     attempts.push({ target: this.#target, outcome });
     const seen = attempts.filter((each) => !isUnseen(each.outcome)).length;
@@ -171,12 +182,17 @@ export class BalancedCall {
     const { budget } = this.#balancer;
     this.#target.breaker.inFlight--;
     if (outcome === 'cancelled') return;
-    const balancer = this.#target === this.#meant ? this.#balancerOfMeant : this.#balancer;
-    balancer.note(this.#target, this.#request, outcome);
+    const linked = this.#linked?.is(this.#target) ? this.#linked : undefined;
+    (linked?.balancer ?? this.#balancer).note(this.#target, this.#request, outcome, linked !== undefined);
     // Only a retry that fails is paid for. Otherwise the crash of an instance with many open calls would use up the budget.
     if (isUnserved(outcome) && this.#isOnBudget) budget.take();
     else if (typeof outcome === 'number' && !isUnserved(outcome)) budget.succeeded();
   }
+}
+
+function findLinked(balancer: Balancer, address: string, mayLeave: boolean): LinkedInstance | undefined {
+  const target = balancer.listedAt(address);
+  return target && new LinkedInstance(target, balancer, mayLeave);
 }
 
 export function noInstance(name: string, type: string, spellings: readonly string[] = []): RegistryError {

@@ -8,7 +8,7 @@ import { directDispatcher } from './dispatchers.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
 import { type Hop, isFollowing, isRedirected, rewriteLocation } from './fetch-redirects.ts';
 import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
-import { isShortage, isUnseen, type Outcome } from './outcomes.ts';
+import { isRedirect, isShortage, isUnseen, type Outcome } from './outcomes.ts';
 import { explainShortage } from './shortages.ts';
 import { StreamedBody } from './streamed-body.ts';
 
@@ -31,9 +31,10 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
     service.balancer,
     address === undefined ? facts : { ...facts, address, outsiders: service.outsidersFor(address) },
   );
-  const repeatsAfter = (outcome: Outcome, session?: string | null): boolean => {
+  const repeatsAfter = (outcome: Outcome, received?: Headers): boolean => {
     if (!isUnseen(outcome)) stream?.markUsed();
-    return call.repeatsAfter(outcome, session);
+    const location = isRedirect(outcome) ? received?.get('location') : null;
+    return call.repeatsAfter(outcome, received?.get('mcp-session-id'), location);
   };
   const continuesAfter = async (outcome: Outcome): Promise<boolean> => {
     if (!init.signal?.aborted) return repeatsAfter(outcome) || resumes(call, service, init.signal);
@@ -60,7 +61,7 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
       throw failure(error, init, stream);
     }
     const isRefused = response.status === refusalStatus && response.headers.get(refusalHeader) === markFor(target);
-    if (!isRefused && !repeatsAfter(response.status, response.headers.get('mcp-session-id'))) {
+    if (!isRefused && !repeatsAfter(response.status, response.headers)) {
       nameLocation(service, response, hop, url, target);
       return response;
     }

@@ -3,11 +3,11 @@
 import type { Target } from './balancer.ts';
 import { isSafe } from './call.ts';
 import { isStream, networkError } from './fetch-requests.ts';
+import { isRedirect } from './outcomes.ts';
 import { type Link, toServiceUrl } from './service-urls.ts';
 
 /** These are the values of the Fetch standard. */
 const maxRedirects = 20;
-const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 const bodyHeaders = ['content-encoding', 'content-language', 'content-length', 'content-location', 'content-type'];
 
 /** The `fetch` of Node.js drops these headers when a redirect leads to another origin. */
@@ -51,7 +51,7 @@ export function rewriteLocation(
 
 /** Whether the response is a redirect that the caller does not get. */
 export function isRedirected({ status, headers }: Response, init: RequestInit): boolean {
-  if (!redirectStatuses.has(status) || init.redirect === 'manual') return false;
+  if (!isRedirect(status) || init.redirect === 'manual') return false;
   return init.redirect === 'error' || (isFollowing(init) && headers.has('location'));
 }
 

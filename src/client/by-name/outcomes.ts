@@ -40,6 +40,16 @@ export function isErrorStatus(outcome: Outcome): boolean {
   return outcome === 500 || outcome === 429;
 }
 
+/** Whether the instance does not know the resource, the cursor or the credential that the request names. */
+export function isRejection(outcome: Outcome): boolean {
+  return typeof outcome === 'number' && outcome >= 400 && outcome < 500 && outcome !== 429;
+}
+
+/** Whether this is one of the statuses that the Fetch standard calls a redirect. */
+export function isRedirect(outcome: Outcome): boolean {
+  return outcome === 301 || outcome === 302 || outcome === 303 || outcome === 307 || outcome === 308;
+}
+
 /** Returns the kind of failure for a report. The status 429 is no failure, because it can be meant for this caller. */
 export function failureOf(outcome: Outcome): CallFailure | CallerShortage | undefined {
   if (isShortage(outcome)) return outcome;

@@ -6,7 +6,7 @@
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { CusumTest, Evidence } from './cusum.ts';
 import { FailingRequests } from './failing-requests.ts';
-import { isErrorStatus, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
+import { isErrorStatus, isRedirect, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
 const windowSize = 5;
 const errorsOfOutlier = 3;
@@ -14,6 +14,9 @@ const attemptsOfSteady = 3;
 
 /** An instance that has failed all its requests after this many early ends of a pause is really broken. */
 const maxEarlyEnds = 3;
+
+/** If this many redirects follow a failure without another one, the caller no longer follows them, and they count again. */
+const maxDoubtedRedirects = 10;
 
 /** The latest responses of one registration. */
 export class RecentResponses {
@@ -30,11 +33,28 @@ export class RecentResponses {
   /** The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs. */
   readonly ofErrors = new Evidence();
   readonly ofUnserved = new Evidence();
+  #doubtedRedirects = 0;
 
   get errors(): number {
     let count = 0;
     for (let bits = this.#bits; bits > 0; bits >>= 1) count += bits & 1;
     return count;
+  }
+
+  /**
+   * Returns whether an outcome says anything about the instance. A broken program's router still redirects to its own
+   * pages, and those redirects would hide that each page fails. So they are no successes after such a page has failed.
+   * @param isLinked whether a redirect or a link has led the attempt to this instance
+   */
+  counts(outcome: Outcome, isLinked: boolean): boolean {
+    if (this.#doubtedRedirects > 0 && isRedirect(outcome)) {
+      this.#doubtedRedirects--;
+      return false;
+    }
+    const hasFailed = isUnserved(outcome) || isErrorStatus(outcome);
+    if (!hasFailed) this.#doubtedRedirects = 0;
+    else if (isLinked) this.#doubtedRedirects = maxDoubtedRedirects;
+    return true;
   }
 
   add(isError: boolean): void {

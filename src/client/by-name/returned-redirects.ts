@@ -36,14 +36,13 @@ export class ReturnedRedirects {
     this.#latest.set(pathname + search, { address, keepsMethod: status >= 307, untilMs, state: 'new' });
   }
 
-  /** Returns the redirect that a call follows, if there is one. Repetitions end when the instance is paused. */
+  /** Returns the redirect that a call follows, if there is one. */
   take(url: URL, method: string | undefined): ReturnedRedirect | undefined {
     const redirect = this.#latest?.peek(url.pathname + url.search);
     if (!redirect || redirect.state === 'taken' || !(isRead(method) || redirect.keepsMethod)) return undefined;
     const isRepetition = redirect.state === 'repeatable';
     redirect.state = 'taken';
-    if (isRepetition && (!isRead(method) || this.#balancer.listedAt(redirect.address)?.breaker.isTripped))
-      return undefined;
+    if (isRepetition && !isRead(method)) return undefined;
     return this.#balancer.settings.facilities.monotonicMs() < redirect.untilMs ? redirect : undefined;
   }
 

@@ -170,11 +170,22 @@ test('a returned redirect reaches its instance for a minute, but calls at the sa
   expect((await reached()).size).toBe(2);
 });
 
-test('a pause ends the repetitions of a returned redirect', async () => {
-  const { statuses, id, follow, reached } = await reports();
+test('a returned redirect leaves an instance that fails, and goes back if the other one lacks the page', async () => {
+  const { statuses, id, reached } = await reports();
+  const other = id === 'a' ? 'b' : 'a';
   statuses[id] = 503;
-  expect([await follow(), await follow(), await follow()]).toEqual([id, id, id]);
-  expect(await reached()).not.toContain(id);
+  expect(await reached()).toEqual(new Set(other));
+  statuses[other] = 404;
+  expect(await reached()).toEqual(new Set(id));
+});
+
+test('a redirect to the drained owner of a shard reaches that owner', async () => {
+  const { client, add } = await billing('closed');
+  const REST = await listening((response) => response.end('owner'));
+  await add('owner', 'closed', { name: 'shards', interfaces: { REST } });
+  await add('replica', (response) => response.writeHead(307, { location: `${REST}/7` }).end(), { name: 'shards' });
+  await client.setMaintenance({ name: 'shards', id: 'owner', draining: true });
+  expect(await textOf(fetchByName(client)('http://shards/7'))).toBe('owner');
 });
 
 test('a redirect to the address of an instance that has gone continues by name only within its service', async () => {

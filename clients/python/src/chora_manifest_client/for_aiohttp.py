@@ -77,7 +77,7 @@ class ServiceMiddleware:
         request.proxy = None
         stalls = get_stall_detector()
         call = await self._services.begin_async(
-            named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers
+            named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers, is_stream
         )
         stalls.enter()
         try:
@@ -113,7 +113,7 @@ class ServiceMiddleware:
                     raise
                 call.is_final = is_stream
                 outcome = classify_response(target, response.status, response.headers)
-                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                repeats = call.repeats_after(outcome, response.headers)
                 if not repeats and outcome != "misdirected":
                     break
                 response.release()

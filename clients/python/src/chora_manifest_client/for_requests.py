@@ -80,8 +80,9 @@ class ServiceAdapter(HTTPAdapter):
     ) -> requests.Response:
         """Ignores ``proxies``, because the session has chosen them for the name of the service and not for an instance."""
         named = urlsplit(request.url or "")
-        headers = request.headers
-        call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, request.method or "", headers)
+        headers, method = request.headers, request.method or ""
+        is_stream = request.body is not None and not isinstance(request.body, (bytes, bytearray, str))
+        call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, method, headers, is_stream)
         try:
             attempt = requests.PreparedRequest()
             vars(attempt).update(vars(request))
@@ -111,7 +112,7 @@ class ServiceAdapter(HTTPAdapter):
                     error.request = request
                     raise
                 outcome = classify_response(target, response.status_code, response.headers)
-                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                repeats = call.repeats_after(outcome, response.headers)
                 if not repeats and outcome != "misdirected":
                     break
                 response.close()

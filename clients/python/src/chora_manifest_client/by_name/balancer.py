@@ -118,8 +118,10 @@ class Balancer:
         available = _preferred(closed, _is_available)
         return self._substitute_among(_least_busy(self._in_own_zone(available))) if left else None
 
-    def note(self, target: Target, request: str, outcome: Outcome) -> None:
+    def note(self, target: Target, request: str, outcome: Outcome, is_linked: bool = False) -> None:
         """Notes how an attempt has ended. Only ``Call`` calls this."""
+        if not target.responses.counts(outcome, is_linked):
+            return
         if outcome not in SHORTAGES and self._outliers.note(target.breaker, target.responses, request, outcome):
             self._suspect = target
         if self.settings.reporter:

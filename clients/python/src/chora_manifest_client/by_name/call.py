@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Optional, Tuple
+from typing import Mapping, Optional, Tuple
 
 from ..errors import ServiceNotFoundError
 from ..rotation import describe_clash
 from .balancer import Balancer
-from .outcomes import SHORTAGES, UNSEEN, UNSERVED, Outcome
+from .linked_instance import LinkedInstance
+from .outcomes import REDIRECTS, SHORTAGES, UNSEEN, UNSERVED, Outcome
 from .target import Target
 
 _MAX_ATTEMPTS = 3
@@ -25,6 +26,7 @@ class Call:
     #: An adapter sets this if no attempt can follow the current one, as when the reading of a stream has begun.
     is_final = False
 
+    _linked: Optional[LinkedInstance] = None
     _attempts: Tuple[Tuple[Target, Outcome], ...] = ()
     #: Whether the current attempt costs a retry of the budget if it fails.
     _is_on_budget = False
@@ -43,6 +45,7 @@ class Call:
         session: Optional[str],
         address: Optional[str] = None,
         outsiders: Optional[Balancer] = None,
+        is_stream: bool = False,
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
@@ -51,12 +54,18 @@ class Call:
             session: the value of the header ``Mcp-Session-Id``.
             address: the registered address of the instance that the URL means, as after a redirect.
             outsiders: has the instance at ``address`` if the caller's filter leaves that instance out.
+            is_stream: whether the body can be read only once.
         """
         self._request = f"{method} {path}?{query}"
+        #: Whether the request may be sent again although an instance may have seen it.
+        self._is_safe = method in _SAFE_METHODS or has_idempotency_key
         with balancer.lock:
-            addressed = (outsiders or balancer).listed_at(address) if address else None
-            meant = addressed or (balancer.owner_of(session) if session else None)
-            target = meant or balancer.choose()
+            #: The instance that has issued the session. Another instance's 404 would make the caller give the session up.
+            self._owner = balancer.owner_of(session) if session else None
+            if address and (listed := (outsiders or balancer).listed_at(address)):
+                may_leave = self._is_safe and not is_stream and not self._owner
+                self._linked = LinkedInstance(listed, outsiders or balancer, may_leave)
+            target = self._linked.choose_first(balancer) if self._linked else self._owner or balancer.choose()
             if target is None:
                 raise _no_instance(balancer)
             target.breaker.in_flight += 1
@@ -65,26 +74,22 @@ class Call:
         self.path = path
         self.query = query
         self._balancer = balancer
-        #: Whether the request may be sent again although an instance may have seen it.
-        self._is_safe = method in _SAFE_METHODS or has_idempotency_key
-        #: The instance that the URL or the session means. Another instance would answer 404 for its results and sessions.
-        self._meant = meant
-        #: This is set if the meant instance belongs to that balancer, which must then learn the outcome of an attempt there.
-        self._outsiders = outsiders if addressed else None
         self._is_open = True
 
-    def repeats_after(self, outcome: Outcome, session: Optional[str] = None) -> bool:
+    def repeats_after(self, outcome: Outcome, headers: Optional[Mapping[str, str]] = None) -> bool:
         """Ends the current attempt, and returns whether another attempt has begun.
 
         Args:
-            session: the value of the response's header ``Mcp-Session-Id``.
+            headers: those of the response, if there is one. They must find names in lower case.
         """
         self._may_resume = False
         if outcome in _REPEATABLE and self._may_repeat(outcome):
             with self._balancer.lock:
-                return self._continues_after(outcome)
-        self.end(outcome, session)
-        return False
+                if self._continues_after(outcome):
+                    return True
+        else:
+            self.end(outcome, None if headers is None else headers.get("mcp-session-id"))
+        return self._linked is not None and self._returns_after(self._linked, outcome, headers or {})
 
     def repeats_after_stall(self, outcome: Outcome) -> bool:
         """Works like ``repeats_after`` if the caller's own stall explains the outcome. The instance keeps its turn."""
@@ -125,9 +130,9 @@ class Call:
             self.target.breaker.in_flight -= 1
             if outcome == "cancelled":
                 return
-            if self._outsiders and self.target is self._meant:
-                with self._outsiders.lock:
-                    self._outsiders.note(self.target, self._request, outcome)
+            if self._linked and self._linked.is_same(self.target):
+                with self._linked.balancer.lock:
+                    self._linked.balancer.note(self.target, self._request, outcome, is_linked=True)
             else:
                 balancer.note(self.target, self._request, outcome)
             if outcome not in _REPEATABLE:
@@ -157,8 +162,20 @@ class Call:
         target.breaker.in_flight += 1
         return True
 
+    def _returns_after(self, linked: LinkedInstance, outcome: Outcome, headers: Mapping[str, str]) -> bool:
+        location = headers.get("location") if outcome in REDIRECTS else None
+        if self.is_final or linked.is_same(self.target) or not linked.returns_after(outcome, location):
+            return False
+        with self._balancer.lock:
+            # The way back ignores the budget, because the caller would otherwise get a 404 for a result that exists.
+            self.target, self._is_open, self._is_on_budget = linked.target, True, False
+            linked.target.breaker.in_flight += 1
+        return True
+
     def _next_after(self, outcome: Outcome) -> Optional[Target]:
-        if self.target is self._meant and outcome in UNSERVED:
+        if self.target is self._owner and outcome in UNSERVED:
+            return None
+        if self._linked and self._linked.is_same(self.target) and not self._linked.leaves_after(outcome):
             return None
         self._attempts += ((self.target, outcome),)
         seen = sum(each not in UNSEEN for _, each in self._attempts)

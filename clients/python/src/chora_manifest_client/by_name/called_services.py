@@ -30,6 +30,7 @@ Registry = Union[CachedRegistry, ManifestClient]
 #: If the watch is behind, a call waits this long for the registry, and then uses the last known instances. A longer wait
 #: would exceed the time limit of the call's own caller.
 _REFRESH_SECONDS = 0.25
+Headers = Mapping[str, Any]
 ServiceFilters = Optional[Mapping[str, InstanceFilters]]
 
 
@@ -62,7 +63,9 @@ class CalledServices:
         self._group = group_of(self._cache, interface, zone, reporter_of(self._client, report_as))
         self._not_found = not_found
 
-    def begin(self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]) -> Call:
+    def begin(
+        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Headers, is_stream: bool = False
+    ) -> Call:
         """Begins a call with the current instances. ``headers`` must find names in lower case."""
         path, link = resolve_dots(path), None
         service = self._current(scheme, authority)
@@ -73,10 +76,10 @@ class CalledServices:
             service = self._current("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
                 service.rereading.read(self._cache)
-        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers, is_stream)
 
     async def begin_async(
-        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]
+        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Headers, is_stream: bool = False
     ) -> Call:
         path, link = resolve_dots(path), None
         service = await self._current_async(scheme, authority)
@@ -87,7 +90,7 @@ class CalledServices:
             service = await self._current_async("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
                 await service.rereading.read_async(self._cache)
-        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers, is_stream)
 
     def resumes(self, call: Call) -> bool:
         """Reads the instances again if a call has run out of them. Returns whether another attempt has begun."""
@@ -173,21 +176,25 @@ class CalledServices:
         return self._group.add(name, self._filtered.get(name) or self._cache._instances_of(name, {}))
 
     def _begin(
-        self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
+        self,
+        service: CalledService,
+        link: Optional[Link],
+        method: str,
+        path: str,
+        query: str,
+        headers: Headers,
+        is_stream: bool,
     ) -> Call:
         redirect = followed_redirect(method, service.balancer.name, path, query)
         meant = link.target if link else redirect.target if redirect else None
         address, outsiders = (meant.address, self._outsiders_for(service, meant)) if meant else (None, None)
         if link:
             path, query = link.path, link.query
-        elif redirect and redirect.is_repeated:
-            listed = (outsiders or service.balancer).listed_at(redirect.target.address)
-            if listed is None or listed.breaker.is_tripped:
-                end_redirect()
-                address = None
+        elif redirect and not (outsiders or service.balancer).has(redirect.target.address):
+            end_redirect()
         has_key, session = bool(headers.get("idempotency-key")), headers.get("mcp-session-id")
         try:
-            return Call(service.balancer, method, path, query, has_key, session, address, outsiders)
+            return Call(service.balancer, method, path, query, has_key, session, address, outsiders, is_stream)
         except ServiceNotFoundError as error:
             raise self._not_found(error.error_code, error.message, value=error.value) from None
 

@@ -91,9 +91,11 @@ class _Transport:
         path, _, query = url.raw_path.decode("ascii").partition("?")
         return url.scheme, url.netloc.decode("ascii"), path, query
 
+    def _is_stream(self, request: Any) -> bool:
+        return not isinstance(request.stream, self._library.ByteStream)
+
     def _body(self, call: Call, request: Any) -> Any:
-        stream = request.stream
-        is_stream = not isinstance(stream, self._library.ByteStream)
+        stream, is_stream = request.stream, self._is_stream(request)
         if is_stream or sum(map(len, stream)) > PIECE_BYTES:
             return _upload_class(self._library)(call, stream, is_stream)
         return stream
@@ -140,7 +142,7 @@ def _location_of(response: Any, call: Call, attempt: Any) -> Optional[Tuple[Targ
 class SyncTransport(_Transport):
     def handle_request(self, request: Any) -> Any:
         scheme, authority, path, query = self._split_url(request)
-        call = self._services.begin(scheme, authority, path, query, request.method, request.headers)
+        call = self._services.begin(scheme, authority, path, query, request.method, request.headers, self._is_stream(request))
         try:
             body = self._body(call, request)
             while True:
@@ -154,7 +156,7 @@ class SyncTransport(_Transport):
                     self._explain_shortage(outcome, call, error)
                     raise
                 outcome = classify_response(call.target, response.status_code, response.headers)
-                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                repeats = call.repeats_after(outcome, response.headers)
                 if not repeats and outcome != "misdirected":
                     if location := _location_of(response, call, attempt):
                         response.headers["location"] = self._services.named_location(*location)
@@ -173,7 +175,8 @@ class AsyncTransport(_Transport):
     async def handle_async_request(self, request: Any) -> Any:
         scheme, authority, path, query = self._split_url(request)
         stalls = get_stall_detector()
-        call = await self._services.begin_async(scheme, authority, path, query, request.method, request.headers)
+        is_stream = self._is_stream(request)
+        call = await self._services.begin_async(scheme, authority, path, query, request.method, request.headers, is_stream)
         stalls.enter()
         try:
             body = self._body(call, request)
@@ -189,7 +192,7 @@ class AsyncTransport(_Transport):
                     self._explain_shortage(outcome, call, error)
                     raise
                 outcome = classify_response(call.target, response.status_code, response.headers)
-                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                repeats = call.repeats_after(outcome, response.headers)
                 if not repeats and outcome != "misdirected":
                     if location := _location_of(response, call, attempt):
                         response.headers["location"] = await self._services.named_location_async(*location)

@@ -28,8 +28,15 @@ UNSERVED: FrozenSet[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])
 #: The program has answered with an error, which can be the fault of the instance or of the request.
 ERROR_STATUSES: FrozenSet[Outcome] = frozenset([500, 429])
 
+REDIRECTS: FrozenSet[Outcome] = frozenset([301, 302, 303, 307, 308])
+
 _FAILURES: Dict[Outcome, str] = {each: str(each) for each in UNSEEN.union(UNSERVED, [500])}
 _FAILURES["misdirected"] = "connection"
+
+
+def is_rejection(outcome: Outcome) -> bool:
+    """Returns whether the instance does not know the resource, the cursor or the credential that the request names."""
+    return isinstance(outcome, int) and 400 <= outcome < 500 and outcome != 429
 
 
 def failure_of(outcome: Outcome) -> Optional[str]:

@@ -10,7 +10,7 @@ from typing import Dict, FrozenSet, Optional, Sequence
 from .circuit_breaker import CircuitBreaker
 from .cusum import CusumTest, Evidence
 from .failing_requests import FailingRequests
-from .outcomes import ERROR_STATUSES, UNSEEN, UNSERVED, Outcome
+from .outcomes import ERROR_STATUSES, REDIRECTS, UNSEEN, UNSERVED, Outcome
 
 _WINDOW_SIZE = 5
 _ERRORS_OF_OUTLIER = 3
@@ -18,6 +18,11 @@ _ATTEMPTS_OF_STEADY = 3
 
 #: An instance that has failed all its requests after this many early ends of a pause is really broken.
 _MAX_EARLY_ENDS = 3
+
+#: If this many redirects follow a failure without another one, the caller no longer follows them, and they count again.
+_MAX_DOUBTED_REDIRECTS = 10
+
+_FAILURES = UNSERVED.union(ERROR_STATUSES)
 
 
 class RecentResponses:
@@ -37,6 +42,25 @@ class RecentResponses:
         self.early_ends = 0
         #: The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs.
         self.of_errors, self.of_unserved = Evidence(), Evidence()
+        self._doubted_redirects = 0
+
+    def counts(self, outcome: Outcome, is_linked: bool) -> bool:
+        """Returns whether an outcome says anything about the instance.
+
+        A broken program's router still redirects to its own pages, and those redirects would hide that each page fails. So
+        they are no successes after such a page has failed.
+
+        Args:
+            is_linked: whether a redirect or a link has led the attempt to this instance.
+        """
+        if self._doubted_redirects and outcome in REDIRECTS:
+            self._doubted_redirects -= 1
+            return False
+        if outcome not in _FAILURES:
+            self._doubted_redirects = 0
+        elif is_linked:
+            self._doubted_redirects = _MAX_DOUBTED_REDIRECTS
+        return True
 
     def add(self, is_error: bool) -> None:
         self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)

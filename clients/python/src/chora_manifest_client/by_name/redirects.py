@@ -18,8 +18,6 @@ class Redirect(NamedTuple):
     url: Tuple[str, bytes]
     target: Target
     keeps_method: bool
-    #: Whether a call has followed the redirect already.
-    is_repeated: bool = False
 
 
 _latest: contextvars.ContextVar[Optional[Redirect]] = contextvars.ContextVar("manifest_redirect", default=None)
@@ -40,7 +38,8 @@ def followed_redirect(method: str, name: str, path: str, query: str) -> Optional
         return None
     is_read = method in ("GET", "HEAD")
     follows = (is_read or redirect.keeps_method) and redirect.url == _comparable(name, path, query)
-    _latest.set(redirect._replace(is_repeated=True) if follows and is_read else None)
+    if not (follows and is_read):
+        end_redirect()
     return redirect if follows else None
 
 

@@ -1,0 +1,79 @@
+"""When a call leaves the instance that its URL means, and when it goes back.
+
+A redirect or a link with the address of an instance can mean two things, and the caller cannot know which: a result that
+only this instance has, or a page that all instances serve. So the instance is a preference. A call that is safe to repeat
+leaves it when it is in trouble, and goes back to it if the other instances cannot help.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, Optional
+from urllib.parse import urlsplit
+
+from .balancer import Balancer
+from .outcomes import UNSEEN, UNSERVED, Outcome, is_rejection
+from .target import Target, normalize_origin
+
+#: - ``preferred``: the call has begun at the instance, and may leave it
+#: - ``skipped``: the call has begun elsewhere, and the instance has not seen it
+#: - ``failed``: the instance could not serve the call, which goes on elsewhere
+#: - ``final``: the instance's response is the result of the call, and the call never goes back to it
+_Stage = Literal["preferred", "skipped", "failed", "final"]
+
+
+class LinkedInstance:
+    """The instance that the URL of one call means."""
+
+    def __init__(self, target: Target, balancer: Balancer, may_leave: bool) -> None:
+        """``may_leave`` says whether the request can be sent to several instances, one after another."""
+        self.target = target
+        #: The balancer that lists the instance, and must learn the outcome of an attempt there.
+        self.balancer = balancer
+        self._stage: _Stage = "preferred" if may_leave else "final"
+
+    def is_same(self, target: Target) -> bool:
+        """Compares the breakers, because a change of an instance replaces its target."""
+        return target.breaker is self.target.breaker
+
+    def choose_first(self, balancer: Balancer) -> Target:
+        """Returns the instance for the first attempt. A substitute comes from the balancer of the call."""
+        if self._stage == "final" or not _is_in_trouble(self.target):
+            return self.target
+        substitute = balancer.choose_another(lambda each: each.address == self.target.address)
+        if substitute is None or _is_in_trouble(substitute):
+            return self.target
+        self._stage = "skipped"
+        return substitute
+
+    def leaves_after(self, outcome: Outcome) -> bool:
+        """Notes that an attempt at this instance has failed, and returns whether the call may go on by name."""
+        may_leave = outcome in UNSEEN or self._stage != "final"
+        self._stage = "failed" if may_leave and outcome in UNSERVED else "final"
+        return may_leave
+
+    def returns_after(self, outcome: Outcome, location: Optional[str]) -> bool:
+        """Returns whether a call that would end at another instance goes back to this one. It does so only once.
+
+        Args:
+            location: the header ``Location``, if the response is a redirect.
+        """
+        if self._stage not in ("skipped", "failed"):
+            return False
+        is_last_resort = self._stage == "skipped" and (outcome in UNSEEN or outcome in UNSERVED)
+        self._stage = "final"
+        return is_last_resort or is_rejection(outcome) or self._is_target_of(location or "")
+
+    def _is_target_of(self, location: str) -> bool:
+        """The replicas of a shard redirect to its owner, so a call that stayed with them would go round in a circle."""
+        target = self.target
+        try:
+            url = urlsplit(location)
+        except ValueError:
+            return False
+        is_own = normalize_origin(url.scheme or target.scheme, url.netloc) == normalize_origin(target.scheme, target.authority)
+        return is_own and target.named_path_and_query(url.path or "/", url.query) is not None
+
+
+def _is_in_trouble(target: Target) -> bool:
+    record = target.record
+    return bool(record.get("draining")) or record["status"] == "unhealthy" or not target.breaker.is_available()

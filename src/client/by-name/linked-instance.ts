@@ -1,0 +1,77 @@
+/**
+ * A redirect or a link with the address of an instance can mean two things, and the caller cannot know which: a result that
+ * only this instance has, or a page that all instances serve. So the instance is a preference. A call that is safe to
+ * repeat leaves it when it is in trouble, and goes back to it if the other instances cannot help.
+ */
+
+import type { Balancer, Target } from './balancer.ts';
+import { isRejection, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
+import { toServiceUrl } from './service-urls.ts';
+
+/**
+ * - `preferred`: the call has begun at the instance, and may leave it
+ * - `skipped`: the call has begun elsewhere, and the instance has not seen it
+ * - `failed`: the instance could not serve the call, which goes on elsewhere
+ * - `final`: the instance's response is the result of the call, and the call never goes back to it
+ */
+type Stage = 'preferred' | 'skipped' | 'failed' | 'final';
+
+/** The instance that the URL of one call means. */
+export class LinkedInstance {
+  readonly target: Target;
+  /** The balancer that lists the instance, and must learn the outcome of an attempt there. */
+  readonly balancer: Balancer;
+  #stage: Stage;
+
+  /** @param mayLeave whether the request can be sent to several instances, one after another */
+  constructor(target: Target, balancer: Balancer, mayLeave: boolean) {
+    this.target = target;
+    this.balancer = balancer;
+    this.#stage = mayLeave ? 'preferred' : 'final';
+  }
+
+  /** Compares the breakers, because a change of the service's instances replaces all targets. */
+  is({ breaker }: Target): boolean {
+    return breaker === this.target.breaker;
+  }
+
+  /** Returns the instance for the first attempt. A substitute comes from the balancer of the call. */
+  chooseFirst(balancer: Balancer): Target {
+    const nowMs = balancer.settings.facilities.monotonicMs();
+    if (this.#stage === 'final' || !isInTrouble(this.target, nowMs)) return this.target;
+    const substitute = balancer.chooseAnother(({ address }) => address === this.target.address);
+    if (!substitute || isInTrouble(substitute, nowMs)) return this.target;
+    this.#stage = 'skipped';
+    return substitute;
+  }
+
+  /** Notes that an attempt at this instance has failed, and returns whether the call may go on by name. */
+  leavesAfter(outcome: Outcome): boolean {
+    const mayLeave = isUnseen(outcome) || this.#stage !== 'final';
+    this.#stage = mayLeave && isUnserved(outcome) ? 'failed' : 'final';
+    return mayLeave;
+  }
+
+  /**
+   * Returns whether a call that would end at another instance goes back to this one. It does so only once.
+   * @param location the header `Location`, if the response is a redirect
+   */
+  returnsAfter(outcome: Outcome, location: string | null): boolean {
+    if (this.#stage !== 'skipped' && this.#stage !== 'failed') return false;
+    const isLastResort = this.#stage === 'skipped' && (isUnseen(outcome) || isUnserved(outcome));
+    this.#stage = 'final';
+    return isLastResort || isRejection(outcome) || this.#isTargetOf(location);
+  }
+
+  /** The replicas of a shard redirect to its owner, so a call that stayed with them would go round in a circle. */
+  #isTargetOf(location: string | null): boolean {
+    const { record, address } = this.target;
+    const origin = location?.startsWith('//') ? address : undefined;
+    if (location === null || !URL.canParse(location, origin)) return false;
+    return toServiceUrl(new URL(location, origin), record.name, address) !== undefined;
+  }
+}
+
+function isInTrouble({ record, breaker }: Target, nowMs: number): boolean {
+  return record.draining === true || record.status === 'unhealthy' || !breaker.isAvailable(nowMs);
+}
