@@ -80,6 +80,40 @@ class Moving(unittest.TestCase):
             self.client.serve("shop", "1.0.0", server, interfaces={"REST": "http://{address}", "gRPC": f"{OLD}:1"})
         result.result()
 
+    def while_serving(self, change: Callable[[], None]) -> None:
+        async def run() -> None:
+            async with self.client.serving_async("shop", "1.0.0", 80):
+                await self.client.wait_for_async(["shop"])
+                await asyncio.to_thread(change)
+
+        self.patch(port_block, "_accepts", mock.Mock(return_value=True))
+        asyncio.run(run())
+
+    def test_stays_if_the_members_respond_only_when_its_tunnel_is_back(self) -> None:
+        def restore_tunnel(*_: Any) -> None:
+            self.found.return_value, self.has_address.return_value = OLD, True
+
+        def change() -> None:
+            self.found.return_value, self.has_address.return_value = NEW, False
+            wait_until(lambda: self.found.return_value == OLD)
+            self.assertIn(OLD, self.after_some_looks())
+
+        self.patch(moving, "_ask_member", restore_tunnel)
+        move = self.patch(moving, "_move", mock.Mock())
+        self.while_serving(change)
+        move.assert_not_called()
+
+    def test_returns_when_its_lost_address_is_the_route_again_and_then_follows_no_other_route(self) -> None:
+        def change() -> None:
+            self.found.return_value, self.has_address.return_value = NEW, False
+            wait_until(lambda: NEW in self.record()["interfaces"]["REST"])
+            self.has_address.return_value, self.found.return_value = True, OLD
+            wait_until(lambda: OLD in self.record()["interfaces"]["REST"])
+            self.found.return_value = NEW
+            self.assertIn(OLD, self.after_some_looks())
+
+        self.while_serving(change)
+
     def test_serving_async_takes_its_checks_along(self) -> None:
         async def run() -> None:
             async with self.client.serving_async("shop", "1.0.0", 80, checks=[{"type": "tcp", "target": f"{OLD}:80"}]):

@@ -5,6 +5,7 @@ import { longName } from '../../shared/model/environment-names.ts';
 import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import type { Environment, RegistrationBody } from '../../shared/model/records.ts';
 import { servedAs, servedAsKey } from '../../shared/model/served-as.ts';
+import type { InstanceFilter } from '../../shared/model/service.ts';
 import { atLeast, checkObject } from '../calls/arguments.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warnFirst } from '../calls/warnings.ts';
@@ -49,6 +50,7 @@ export interface RunningService {
 interface Serving {
   readonly client: AsyncDisposable & {
     keepRegistered(registration: RegistrationBody, options: KeepOptions): Promise<KeptRegistration>;
+    getInstances(name: string, filter: InstanceFilter): Promise<unknown>;
   };
   readonly members: readonly string[];
   readonly environment: Environment | undefined;
@@ -159,8 +161,9 @@ async function register(
     { ...registration, interfaces: Object.fromEntries(addresses), metadata },
     { ...options, signal },
   );
+  const askMember = () => client.getInstances(instance.name, { instance_id: instance.id });
   if (isDetected(bound?.address))
-    followAddress({ instance, ...endpoint, findHost: () => findHost(following), signal: following });
+    followAddress({ instance, ...endpoint, findHost: () => findHost(following), askMember, signal: following });
   return instance;
 }
 

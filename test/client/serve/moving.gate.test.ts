@@ -5,6 +5,7 @@ import os from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { followAddress } from '../../../src/client/serve/moving.ts';
+import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { RegistrationBody } from '../../../src/shared/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 
@@ -30,10 +31,14 @@ function giveMachine(...addresses: string[]) {
   return vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0 });
 }
 
-async function follow(findHost: () => Promise<string>, more: Partial<RegistrationBody> = {}) {
+async function follow(
+  findHost: () => Promise<string>,
+  more: Partial<RegistrationBody> = {},
+  askMember = async () => {},
+) {
   const interfaces = { REST: `http://${old}:80/v1`, gRPC: `${old}:8080` };
   const instance = await client.keepRegistered({ name: 'shop', version: '1.0.0', interfaces, ...more });
-  followAddress({ instance, host: old, port: 80, findHost, signal: new AbortController().signal }, 5);
+  followAddress({ instance, host: old, port: 80, findHost, askMember, signal: new AbortController().signal }, 5);
   return instance;
 }
 
@@ -45,6 +50,44 @@ test.each([
 ])('an instance stays if its machine %s', async (_title, addresses, found) => {
   const looks = giveMachine(...addresses);
   await follow(async () => found);
+  await expect.poll(() => looks.mock.calls.length).toBeGreaterThan(3);
+  expect((await listed()).interfaces.REST).toContain(old);
+});
+
+test('an instance stays if the members respond only when its tunnel is back', async () => {
+  const looks = giveMachine();
+  let route = next;
+  const restoreTunnel = vi.fn(async () => {
+    giveMachine(old, next).mockClear();
+    route = old;
+  });
+  const instance = await follow(async () => route, {}, restoreTunnel);
+  const move = vi.spyOn(instance, 'move');
+  await expect.poll(() => looks.mock.calls.length).toBeGreaterThan(5);
+  expect(move).not.toHaveBeenCalled();
+  expect(restoreTunnel).toHaveBeenCalledOnce();
+});
+
+test('an instance moves only after a response, which may be a refusal', async () => {
+  giveMachine(next);
+  const askMember = vi.fn().mockRejectedValue(new RegistryError('service_unavailable', 'No member responds.'));
+  await follow(async () => next, {}, askMember);
+  await expect.poll(() => askMember.mock.calls.length).toBeGreaterThan(3);
+  expect((await listed()).interfaces.REST).toContain(old);
+  askMember.mockRejectedValue(new RegistryError('forbidden', 'The token may not read shop.'));
+  await expect.poll(async () => (await listed()).interfaces.REST).toContain(next);
+});
+
+test('an instance returns when its lost address is the route again, and then follows no other route', async () => {
+  giveMachine(next);
+  let route = next;
+  await follow(async () => route);
+  await expect.poll(async () => (await listed()).interfaces.REST).toContain(next);
+  const looks = giveMachine(old, next);
+  route = old;
+  await expect.poll(async () => (await listed()).interfaces.REST).toContain(old);
+  route = next;
+  looks.mockClear();
   await expect.poll(() => looks.mock.calls.length).toBeGreaterThan(3);
   expect((await listed()).interfaces.REST).toContain(old);
 });

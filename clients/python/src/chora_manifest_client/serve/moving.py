@@ -8,11 +8,12 @@ import logging
 import re
 import threading
 from contextlib import contextmanager, suppress
-from typing import Any, Callable, Dict, Iterator, Optional
+from typing import Any, Callable, Dict, Iterator, List, Optional
 
 from .. import arguments, fork_safety
-from ..errors import ManifestError
+from ..errors import ForbiddenError, ManifestError, ServiceNotFoundError
 from ..leases import Leases
+from ..member import Request
 from .definition import SERVER_KEY, Definition, address_text
 from .own_host import has_address, is_detected
 
@@ -25,20 +26,35 @@ LOOK_SECONDS = 5.0
 def following_address(service: Definition, instance: Any, bound: Optional[str], host: str, port: int) -> Iterator[None]:
     """Moves a registered instance when its machine has lost the detected address.
 
-    A new route alone, such as that of a VPN, moves nothing, because the callers still reach the old address.
+    It moves back when a lost address is again the route to the members. Any other new route, such as that of a VPN, moves
+    nothing, because the callers still reach the old address.
     """
     ended = threading.Event()
+    # These are the addresses that the instance has left because its machine lost them, with the oldest first.
+    lost: List[str] = []
+
+    def find_destination(current: str) -> Optional[str]:
+        is_lost = not has_address(current)
+        found = service.find_host(bound) if is_lost or lost else current
+        # A machine without a network has only its loopback address, which no caller reaches.
+        if found == current or _is_loopback(found):
+            return None
+        return found if is_lost or found in lost else None
 
     def follow(current: str) -> None:
         while not ended.wait(LOOK_SECONDS):
             # The next look repeats a move that has failed, and the heartbeats report a registry that cannot be reached.
             with suppress(ManifestError):
-                found = current if has_address(current) else service.find_host(bound)
-                # A machine without a network has only its loopback address, which no caller reaches.
-                if found == current or _is_loopback(found) or ended.is_set():
+                found = find_destination(current)
+                if found is None:
+                    continue
+                # While a tunnel is down, the default route seems to lead to the members. They respond only when it is back.
+                _ask_member(instance._leases, instance.name, instance.id)
+                if find_destination(current) != found or ended.is_set():
                     continue
                 old, new = address_text(current, port), address_text(found, port)
                 if _move(instance._leases, instance.name, instance.id, _replacing(old, new)):
+                    lost[:] = lost[: lost.index(found)] if found in lost else [*lost, current]
                     current = found
                     text = "service %r has moved from %s to %s, because the address of its machine has changed"
                     _logger.warning(text, instance.name, old, new)
@@ -49,6 +65,12 @@ def following_address(service: Definition, instance: Any, bound: Optional[str], 
         yield
     finally:
         ended.set()
+
+
+def _ask_member(leases: Leases, name: str, instance_id: str) -> None:
+    """Raises ``ManifestError`` unless a member responds. A token may write a service that it may not read."""
+    with suppress(ForbiddenError, ServiceNotFoundError):
+        leases.calls.call(Request("GET", f"/v1/services/{name}/instances", (("instance_id", instance_id),)))
 
 
 def _is_loopback(host: str) -> bool:
