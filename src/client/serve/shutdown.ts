@@ -27,7 +27,7 @@ const minCleanUpMs = 3_000;
 
 const pollMs = 50;
 
-const { monotonicMs } = systemFacilities;
+const monotonicMs = (): number => systemFacilities.monotonicMs();
 
 interface Shutdown {
   readonly name: string;
@@ -36,22 +36,35 @@ interface Shutdown {
   readonly graceMs: number;
 }
 
+/** The times of a stop, on the monotonic clock. */
+interface StopPlan {
+  readonly deadlineMs: number;
+  readonly cleanUpDueMs: number;
+  /** A stream that has already lasted longer than the grace is taken for a live feed, which would not end within it. */
+  readonly oldestStreamMs: number;
+}
+
+function planStop(graceMs: number): StopPlan {
+  const nowMs = monotonicMs();
+  const cleanUpDueMs = nowMs + graceMs * shareOfSendingStreams;
+  return { deadlineMs: nowMs + graceMs, cleanUpDueMs, oldestStreamMs: nowMs - graceMs };
+}
+
 /** Ends one of several services on a server. Its clean-up waits for the requests that are open when its callers have left. */
 export async function leaveOpen(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
-  const deadlineMs = monotonicMs() + graceMs;
-  const cleanUpDueMs = monotonicMs() + graceMs * shareOfSendingStreams;
+  const { deadlineMs, cleanUpDueMs, oldestStreamMs } = planStop(graceMs);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   await endsBy(traffic?.openRequestsEnded(), deadlineMs);
-  while (close && traffic?.hasSendingStreams && monotonicMs() < cleanUpDueMs) await sleep(systemFacilities, pollMs);
+  while (close && traffic?.hasFinishingStreams(oldestStreamMs) && monotonicMs() < cleanUpDueMs)
+    await sleep(systemFacilities, pollMs);
   await awaitCleanUp(close?.(), deadlineMs, shutdown);
 }
 
 export async function shutDown(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
-  const deadlineMs = monotonicMs() + graceMs;
-  const cleanUpDueMs = monotonicMs() + graceMs * shareOfSendingStreams;
+  const { deadlineMs, cleanUpDueMs, oldestStreamMs } = planStop(graceMs);
   const cleanUp = (work: unknown): Promise<void> => awaitCleanUp(work, deadlineMs, shutdown);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
@@ -66,12 +79,13 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
   // `close` of a server ends only the connections that are idle at that moment.
   const sweep = setInterval(() => {
     traffic.closeIdleConnections();
-    if (!traffic.hasOnlyEndlessStreams || (traffic.hasSendingStreams && monotonicMs() < cleanUpDueMs)) return;
+    const hasFinishingStreams = traffic.hasFinishingStreams(oldestStreamMs);
+    if (!traffic.hasOnlyEndlessStreams || (hasFinishingStreams && monotonicMs() < cleanUpDueMs)) return;
     onlyStreamsRemain();
     streamsEndMs = Math.min(streamsEndMs, monotonicMs() + streamsMs);
     if (monotonicMs() < streamsEndMs) return;
-    traffic.cutOffSilentStreams();
-    if (traffic.hasSendingStreams) releaseOwner?.();
+    traffic.cutOffEndlessStreams(oldestStreamMs);
+    if (hasFinishingStreams) releaseOwner?.();
   }, pollMs);
   const ended = endsBy(drained, deadlineMs).then((isInTime) => {
     clearInterval(sweep);

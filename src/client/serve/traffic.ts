@@ -25,6 +25,7 @@ const http2InternalError = 2;
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse | undefined;
+  readonly arrivedMs: number;
   /** When the response to a GET last wrote something, or else when the request arrived. */
   sentMs: number;
 }
@@ -105,7 +106,7 @@ export class Traffic {
     const isHttp1 = request.httpVersionMajor === 1;
     if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
     const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
-    const exchange: Exchange = { request, response, sentMs: this.lastArrivalMs };
+    const exchange: Exchange = { request, response, arrivedMs: this.lastArrivalMs, sentMs: this.lastArrivalMs };
     if (response && request.method === 'GET') noteWrites(response, exchange);
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
@@ -119,8 +120,9 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  get hasSendingStreams(): boolean {
-    return [...this.#exchanges.values()].some(isSending);
+  /** @param oldestMs a stream that began before this time counts as endless, even while it sends */
+  hasFinishingStreams(oldestMs: number): boolean {
+    return [...this.#exchanges.values()].some((exchange) => mayFinish(exchange, oldestMs));
   }
 
   /** Resolves when the requests that are open now have ended, except for endless streams. */
@@ -130,10 +132,10 @@ export class Traffic {
     await Promise.all(open.map(([channel, { response }]) => Promise.race([closed(response), closed(channel)])));
   }
 
-  /** Cuts off the upgraded connections, and the streams of events that no longer send. */
-  cutOffSilentStreams(): void {
+  /** Cuts off the upgraded connections, and the streams of events for which `hasFinishingStreams` does not wait. */
+  cutOffEndlessStreams(oldestMs: number): void {
     for (const [channel, exchange] of this.#exchanges)
-      if (isEndless(exchange) && !isSending(exchange)) cutOff(channel, exchange);
+      if (isEndless(exchange) && !mayFinish(exchange, oldestMs)) cutOff(channel, exchange);
   }
 
   closeIdleConnections(): void {
@@ -163,9 +165,10 @@ function noteWrites(response: ServerResponse, exchange: Exchange): void {
   };
 }
 
-/** A GET stream of events may well have an end while it still sends. */
-function isSending(exchange: Exchange): boolean {
-  return !!exchange.response && isEndless(exchange) && systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
+/** A young GET stream of events that still sends may well have an end, as the response of a language model does. */
+function mayFinish(exchange: Exchange, oldestMs: number): boolean {
+  const isSending = systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
+  return !!exchange.response && isEndless(exchange) && isSending && exchange.arrivedMs >= oldestMs;
 }
 
 /** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */

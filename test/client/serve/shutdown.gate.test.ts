@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import tls from 'node:tls';
 import Fastify from 'fastify';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { ManifestClient, type ServeOptions, type ServiceDefinition } from '../../../src/client/index.ts';
 import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
@@ -114,6 +115,17 @@ test('a GET stream of events that is still sending may finish before the clean-u
   const [events] = await Promise.all([answer.text(), service.stop()]);
   expect(events).toMatch(/done\n\n$/);
   expect(close).toHaveReturnedWith(true);
+});
+
+test('a stream that is older than the grace is cut off at once, while a young one beside it finishes', async () => {
+  const server = createServer(({ url }, response) => sendEvents(response, url === '/feed' ? Infinity : 40)).listen(0);
+  const service = await serve(server, {});
+  const feed = (await fetch(`${urlOf(server)}feed`)).text();
+  const { monotonicMs } = systemFacilities;
+  vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => monotonicMs() + 2 * endlessMs);
+  const answer = (await fetch(urlOf(server))).text();
+  await Promise.all([expect(feed).rejects.toThrow('terminated'), service.stop()]);
+  expect(await answer).toMatch(/done\n\n$/);
 });
 
 test('the clean-up of one of two names waits for a GET stream of events that is still sending', async () => {

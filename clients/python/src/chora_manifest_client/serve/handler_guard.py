@@ -68,7 +68,7 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
 
     def parse_request(handler: Any) -> bool:
         state = state_of(handler)
-        state.idle_since = None
+        state.idle_since, state.arrived_at = None, time.monotonic()
         arrivals.note()
         if not base.parse_request(handler):
             return False

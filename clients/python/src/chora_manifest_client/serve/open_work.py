@@ -27,7 +27,7 @@ class Work(enum.Enum):
     FINITE_STREAM = enum.auto()
     #: A WebSocket, the events of a GET, or the body of a refused request. The stop ends it after all other work.
     ENDLESS_STREAM = enum.auto()
-    #: The events of a GET while they are still being sent. They may well have an end, so they can use the grace.
+    #: The events of a young GET while they are still being sent. They may well have an end, so they can use the grace.
     SENDING_STREAM = enum.auto()
 
 
@@ -50,6 +50,11 @@ class Grace:
         return time.monotonic() - self._began_at >= self.seconds
 
     @property
+    def oldest_stream_at(self) -> float:
+        """A stream that began before this time is taken for a live feed, because it has already outlasted a whole grace."""
+        return min(self._began_at, time.monotonic()) - self.seconds
+
+    @property
     def awaited_work(self) -> Tuple[Work, ...]:
         """The kinds of work for which the program's clean-up waits now."""
         is_due = time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_SENDING_STREAMS
@@ -61,16 +66,16 @@ class OpenWork:
 
     def __init__(self, work: Work = Work.REQUEST) -> None:
         self.work = work
+        self.arrived_at = time.monotonic()
         self._sent_at = -math.inf
 
     def note_event(self) -> None:
         """Call this when a stream of events sends something."""
         self._sent_at = time.monotonic()
 
-    @property
-    def present_work(self) -> Work:
+    def present_work(self, grace: Grace) -> Work:
         is_sending = self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
-        return Work.SENDING_STREAM if is_sending else self.work
+        return Work.SENDING_STREAM if is_sending and self.arrived_at >= grace.oldest_stream_at else self.work
 
 
 def work_of(method: str, content_type: str) -> Work:

@@ -172,4 +172,4 @@ class SocketServerControl:
         return False
 
     def _open(self, *kinds: Work) -> List[socket.socket]:
-        return [request for request, state in self._connections.copy().items() if state.present_work in kinds]
+        return [request for request, state in self._connections.copy().items() if state.present_work(self._grace) in kinds]

@@ -155,7 +155,7 @@ class UvicornControl:
             self._server.server_state.tasks.discard(each.task)
 
     def _open(self, *kinds: Work) -> List[Exchange]:
-        return [each for each in self._guard.open.copy() if each.present_work in kinds] if self._guard else []
+        return [each for each in self._guard.open.copy() if each.present_work(self._grace) in kinds] if self._guard else []
 
     def _in_loop(self, action: Callable[[], object]) -> bool:
         """Returns false if the server does not run."""
