@@ -10,12 +10,12 @@ import { shortFailureMs } from '../../shared/model/drains/runs.ts';
 import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
-import { HeldBack, TooEarly } from './held-back.ts';
+import { HeldBack, maxEvidenceMs, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
 import { ServiceReport } from './service-report.ts';
 import { isAtSiteOf, isInCrashLoop, removalsOf } from './succession.ts';
-import { suspectText } from './suspects.ts';
+import { findClearedWorkers, suspectText } from './suspects.ts';
 import type { TargetContext, TargetReading } from './target.ts';
 
 type State =
@@ -36,6 +36,8 @@ export class Purpose {
   #began: { readonly at: string; readonly hadAlarm: boolean } | undefined;
   /** What the latest attempt has found. The drain hides this, because a drained instance has no alarm. */
   #found = { isInUse: false, repairsCalls: false };
+  /** The read at which superseded instances began to hold the run back. A long wait must not rely on old heartbeats. */
+  #doubt: { readonly instances: readonly InstanceRecord[]; readonly untilMs: number } | undefined;
 
   constructor(context: TargetContext) {
     this.#context = context;
@@ -115,9 +117,15 @@ export class Purpose {
 
   /** A run can wait for heartbeats, so it also doubts the instances that the registry takes for peers, as do older registries. */
   #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
-    const ids = findSuperseded(seen.instances).map(({ id }) => id);
+    const { instances } = seen;
+    const nowMs = this.#context.facilities.monotonicMs();
+    if (this.#doubt && nowMs >= this.#doubt.untilMs) this.#doubt = undefined;
+    const cleared = findClearedWorkers(instances, this.#doubt?.instances ?? instances);
+    const ids = findSuperseded(instances).flatMap((each) => (cleared.has(each) ? [] : each.id));
     const count = this.#callers.count(seen, report, ids);
-    if (!hasRoom(count)) throw new TooEarly(count, suspectText);
+    if (hasRoom(count)) return;
+    this.#doubt ??= { instances, untilMs: nowMs + maxEvidenceMs };
+    throw new TooEarly(count, suspectText);
   }
 
   /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */

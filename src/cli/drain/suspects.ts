@@ -7,7 +7,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { findSuperseded } from '../../shared/model/drains/addresses.ts';
 import { environmentOf, isGuarded, whyNotCounted } from '../../shared/model/drains/guard.ts';
 import { shortfallIn } from '../../shared/model/drains/refusal.ts';
-import { serversOf, workersOf } from '../../shared/model/drains/servers.ts';
+import { serverOf, serversOf, workersOf } from '../../shared/model/drains/servers.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../shared/model/records.ts';
 import { countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs } from './held-back.ts';
@@ -22,15 +22,33 @@ const lookMs = 500;
 
 const patienceMsFor = ({ ttl }: InstanceRecord): number => ttl.heartbeat_interval * 1_000 + lateMs;
 
-/** Returns the suspected servers' instances, and the workers that have been silent since their server got another one. */
-function suspectsAmong(instances: readonly InstanceRecord[]): InstanceRecord[] {
+/**
+ * Returns the workers that have sent a heartbeat since an earlier read, unless their whole server is suspected. A server
+ * that recycles its workers always has one that is newer than the heartbeats of the others, so a newer worker must not
+ * bring the suspicion back.
+ */
+export function findClearedWorkers(
+  instances: readonly InstanceRecord[],
+  earlier: readonly InstanceRecord[],
+): ReadonlySet<InstanceRecord> {
+  const heartbeats = new Map(earlier.map(({ id, last_heartbeat }) => [id, last_heartbeat]));
+  const workers = serversOf(instances).flatMap((server) => (server.isSuspected ? [] : server.instances));
+  return new Set(workers.filter((each) => serverOf(each) && heartbeats.get(each.id) !== each.last_heartbeat));
+}
+
+/**
+ * Returns the suspected servers' instances, and the workers that have been silent since their server got another one.
+ * @param first the instances at the beginning of the command
+ */
+function suspectsAmong(instances: readonly InstanceRecord[], first: readonly InstanceRecord[]): InstanceRecord[] {
+  const cleared = findClearedWorkers(instances, first);
   return serversOf(instances)
     .flatMap((server) =>
       server.isSuspected
         ? server.instances
         : findSuperseded(server.instances).filter((each) => each.last_heartbeat > each.registered_at),
     )
-    .filter((each) => whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
+    .filter((each) => !cleared.has(each) && whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
 }
 
 /** The calls of one plain drain. `write` gets the instances that were read last. */
@@ -50,12 +68,14 @@ export async function drainBesideSuspects(
 ): Promise<MaintenanceResult> {
   const startMs = facilities.monotonicMs();
   const cause = new WaitingCause(report);
+  let first: readonly InstanceRecord[] | undefined;
   for (;;) {
     const instances = await read();
+    first ??= instances;
     const record = instances.find(({ id }) => id === update.id);
     if (!record || update.force || !isGuarded(record)) return write(update, instances);
     const seen = { record, instances, ids: [record, ...workersOf(record, instances)].map(({ id }) => id) };
-    const suspects = suspectsAmong(instances).filter(
+    const suspects = suspectsAmong(instances, first).filter(
       (each) => !seen.ids.includes(each.id) && environmentOf(each) === environmentOf(record),
     );
     const suspectIds = suspects.map(({ id }) => id);

@@ -146,6 +146,43 @@ describe.each([
   });
 });
 
+describe('beside a server that keeps replacing one of its four workers', () => {
+  let replacements = 0;
+  /** One worker is replaced, and one other worker sends its heartbeat. So the newest worker is always ahead of two. */
+  async function recycle(...living: string[]): Promise<void> {
+    await stop(`new-${replacements}`);
+    await start(`new-${++replacements}`, 2, 'b');
+    await beat(living[replacements % living.length] ?? '');
+  }
+
+  beforeEach(async () => {
+    replacements = 0;
+    for (const id of ['b2', 'b3']) await start(id, 2, 'b');
+    await beat('b2', 'b3');
+    await start('new-0', 2, 'b');
+  });
+
+  it('a plain drain passes once each worker has sent a heartbeat', async () => {
+    expect(await drainPlainly(4, () => recycle('b1', 'b2', 'b3'))).toMatchObject({ draining: true });
+  });
+
+  it('a plain drain does not count a worker that was killed before it began', async () => {
+    await expect(drainPlainly(4, () => recycle('b1', 'b2'))).rejects.toMatchObject({ details: { counting_total: 3 } });
+  });
+
+  it('a restart gets its turn once each worker has sent a heartbeat, and keeps it', async () => {
+    const target = targetOf('a1', { min_up: 4 });
+    for (const _ of ['b1', 'b2', 'b3']) {
+      await expect(target.drain()).rejects.toThrow(TooEarly);
+      await recycle('b1', 'b2', 'b3');
+    }
+    expect(await target.drain()).toBe('draining');
+    await recycle('b1', 'b2', 'b3');
+    await target.confirmTurn();
+    await target.finish();
+  });
+});
+
 it.each([
   ['an instance', undefined, false],
   ['an instance that the registry takes for dead', undefined, true],
