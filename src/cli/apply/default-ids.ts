@@ -4,7 +4,7 @@
  * an edited entry from that of another file, so a replacement that ends a lookup gets a warning.
  */
 
-import { isFurther, isPreview, longName } from '../../shared/model/environment-names.ts';
+import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/model/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../shared/model/records.ts';
 import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
@@ -32,7 +32,14 @@ function isEditOf(entry: Findable, before: Findable): boolean {
   return sharesAddress(entry, before) && (losesOnlyTags || from.every((each) => to.includes(each)));
 }
 
-const namesOf = (instance: Findable): string => [...environmentsOf(instance), ...environmentPartsOf(instance)].join();
+/**
+ * Returns the environments that the labels of an instance name. A value such as `blue` names none, and an instance without
+ * an environment serves production.
+ */
+function namesOf(instance: Findable): string {
+  const labels = [...environmentsOf(instance), ...environmentPartsOf(instance)];
+  return labels.filter((label) => environmentOfWord(label) || isFurther(label)).join() || 'production';
+}
 
 /** Returns whether the entries have only changed their positions in the file. */
 const isHandedOver = (before: Findable, siblings: readonly Findable[]): boolean =>
@@ -45,9 +52,7 @@ const isHandedOver = (before: Findable, siblings: readonly Findable[]): boolean 
 export function replacementRefusal(entry: Wanted, before: Findable, siblings: readonly Findable[]): string | undefined {
   if (isEditOf(entry, before) || placeOf(before) === placeOf(entry)) return undefined;
   const hasOnlyLabels = !entry.metadata.environment && !before.metadata.environment;
-  // An instance without an environment already serves production.
-  const isLabelled = namesOf(before) === '' && namesOf(entry) === 'production';
-  if (hasOnlyLabels && (isLabelled || isHandedOver(before, siblings))) return undefined;
+  if (hasOnlyLabels && (namesOf(before) === namesOf(entry) || isHandedOver(before, siblings))) return undefined;
   const { id } = entry;
   const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
   const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));

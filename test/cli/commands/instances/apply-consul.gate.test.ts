@@ -261,8 +261,13 @@ it('moves a service to another environment only if the file has its id', async (
   expect((await apply({ service: { ...inEnvironment('staging'), id: 'db' } })).code).toBe(0);
 });
 
+it('warns if a service without an id replaces one whose Meta has an unknown environment', async () => {
+  await apply({ service: { name: 'db', port: 1, meta: { environment: 'sandbox' } } });
+  const { code, err } = await apply({ service: { name: 'db', port: 2 } });
+  expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining('metadata.env=sandbox') });
+});
+
 it.each([
-  [{ name: 'db', meta: { environment: 'sandbox' } }, '(sandbox) to'],
   [{ name: 'db', meta: { environment: 'qa' } }, 'from staging (qa) to'],
   [{ name: 'postgres', id: 'db' }, 'the id of an instance of postgres'],
 ])('does not let a service without an id replace %j', async (first, message) => {
