@@ -48,6 +48,10 @@ export class KeysOfRules {
     return having.filter((rule) => ambiguousKeysOf(rule, rules).every((other) => having.includes(other)));
   }
 
+  lacksKeys(rule: JwtIssuer): boolean {
+    return this.#setOf.get(rule)?.keys === null;
+  }
+
   /** Returns one entry for each set, in the order of the rules. */
   states(): IssuerState[] {
     return [...new Set(this.#setOf.values())].map((set) => {

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
+import { RegistryError } from '../../shared/model/errors.ts';
 import { parseClaimedIssuer } from '../api/access/claimed-issuer.ts';
 import type { Identity, WorkloadIssuers } from '../api/access/identity.ts';
 import { hashOf } from '../api/access/secrets.ts';
@@ -119,11 +120,27 @@ export class Workloads implements WorkloadIssuers {
     if (matching.length === 0 && hasLostClaims) {
       throw invalid('its claims from UserInfo were not added with the cluster secret of this member. Sign in again');
     }
-    if (matching.length === 0) throw noMatch(candidates, this.#rules, claimsFor);
+    if (matching.length === 0) {
+      throw this.#blameMissingKeys(candidates, signed, claimsFor) ?? noMatch(candidates, this.#rules, claimsFor);
+    }
     const rules = matching.filter((rule) => !exceedsLifetime(rule, signed));
     if (rules.length > 0) return rules;
     const most = Math.max(...matching.map((rule) => rule['max-lifetime-seconds'] ?? 0));
     throw invalid(`jwt-issuers allows at most ${most} s between its "iat" and its "exp". Request a shorter lifetime`);
+  }
+
+  /** Returns the refusal of a token whose claims fit only a rule of its issuer whose keys could not be read. */
+  #blameMissingKeys(
+    [verifying]: readonly JwtIssuer[],
+    signed: JWTPayload,
+    claimsFor: (rule: JwtIssuer) => JWTPayload,
+  ): RegistryError | undefined {
+    const fits = (rule: JwtIssuer) => isForAudience(rule, signed) && applied(rule, claimsFor(rule));
+    const at = this.#rules.findIndex(
+      (rule) => rule.issuer === verifying?.issuer && this.#keys.lacksKeys(rule) && fits(rule),
+    );
+    const message = `The token's claims match rule ${at + 1} of jwt-issuers, but this member does not have the keys of that rule. Its log says why. Check the rule's "keys", "ca-file" and "token-file".`;
+    return at < 0 ? undefined : new RegistryError('forbidden', message);
   }
 }
 

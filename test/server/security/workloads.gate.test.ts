@@ -60,6 +60,8 @@ beforeAll(async () => {
     { ...ofServer, claims: { sub: 'system:serviceaccount:prod:{name}' }, write: ['{name}', '{name}-*'] },
     { ...ofServer, claims: { repository: 'acme/{name}', ref: 'refs/tags/*' }, write: ['preview-{name}'] },
     { issuer: 'spiffe://acme.example', audience: 'manifest', keys: bundle, claims: { sub: 'spiffe://acme.example/*' } },
+    // This rule names the keys that the first rule discovers, and needs that rule's CA and token for them.
+    { issuer, audience: 'manifest', keys: `${issuer}/keys`, claims: { sub: 'deployer' }, write: ['deployed'] },
   ];
   flags = { 'jwt-issuers': JSON.stringify(rules), storage: 'disk', 'data-dir': join(directory.path, 'data') };
   member = await startSecured(flags);
@@ -76,6 +78,7 @@ test.each([
   [{}, ['billing', 'billing-*']],
   [{ sub: 'repo:acme/shop:ref:refs/tags/v1', repository: 'acme/shop', ref: 'refs/tags/v1' }, ['preview-shop']],
   [{ iss: undefined, sub: 'spiffe://acme.example/ns/prod/web' }, []],
+  [{ sub: 'deployer' }, ['deployed']],
 ])('the claims %j may write %j', async (claims, write) => {
   expect((await whoAmI(await sign(claims as JWTPayload))).body).toMatchObject({
     kind: 'workload',

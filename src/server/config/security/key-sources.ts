@@ -9,19 +9,28 @@ export interface KeySource {
 }
 
 /**
- * A rule without `keys` shares the keys of the first rule of its issuer. `ca-file` and `token-file` are shared only among
- * rules with the same keys, so that a token never goes to the server of another rule.
+ * A rule without `keys` shares the keys of the first rule of its issuer. `ca-file` and `token-file` are shared among rules
+ * with the same keys. Beyond that, a CA stays with its server, and a token goes only where its own rule could send it.
  */
 export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySource {
   const ofIssuer = rules.filter(({ issuer }) => issuer === rule.issuer);
   const keysOf = (each: KeySource) => each.keys ?? ofIssuer[0]?.keys;
   const first = ofIssuer.find((each) => keysOf(each) === keysOf(rule));
+  const originOf = (each: KeySource) => parseOrigin(keysOf(each) ?? each.issuer);
+  const [atOrigin] = ofIssuer.filter((each) => originOf(each) !== undefined && originOf(each) === originOf(rule));
+  // A rule with `keys` sends its token to one URL, and one server can have the keys of several clusters.
+  const discovering = atOrigin && keysOf(atOrigin) === undefined ? atOrigin : undefined;
   return {
     issuer: rule.issuer,
     keys: keysOf(rule),
-    'ca-file': rule['ca-file'] ?? first?.['ca-file'],
-    'token-file': rule['token-file'] ?? first?.['token-file'],
+    'ca-file': rule['ca-file'] ?? first?.['ca-file'] ?? atOrigin?.['ca-file'],
+    'token-file': rule['token-file'] ?? first?.['token-file'] ?? discovering?.['token-file'],
   };
+}
+
+/** Returns `undefined` for the path of a file. */
+function parseOrigin(source: string): string | undefined {
+  return /^https?:\/\//i.test(source) && URL.canParse(source) ? new URL(source).origin : undefined;
 }
 
 /**

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { keySourceOf } from '../../../../src/server/config/security/key-sources.ts';
 import { newKey, saved, served, trusting } from './issuer.ts';
 
 const issuer = 'https://issuer.test';
@@ -84,6 +85,25 @@ describe('rules with different keys', () => {
     ]);
     await rightsOf(trusted, staging);
     expect([...received].sort()).toEqual(['/a Bearer of-a', '/b Bearer of-b', '/c undefined']);
+  });
+
+  test('a rule gets neither the CA nor the token of a rule whose keys come from another server', () => {
+    const rules = [
+      { issuer, 'ca-file': 'private', 'token-file': 'secret' },
+      { issuer, keys: 'https://public.test/keys' },
+    ] as const;
+    expect(keySourceOf(rules[1], rules)).toEqual(rules[1]);
+  });
+
+  test('a refusal names the rule that fits the claims, if its keys are missing', async () => {
+    const trusted = trusting([
+      ruleFor('a', { keys: saved(setOf(staging)), claims: { sub: 'another' } }),
+      ruleFor('b', { keys: await served(() => 401) }),
+    ]);
+    expect(await trusted.identify(staging.sign({ iss: issuer }))).toMatchObject({
+      refused: 'forbidden',
+      message: expect.stringContaining('match rule 2 of jwt-issuers, but this member does not have the keys'),
+    });
   });
 
   test('keys that cannot be fetched keep only their own rule from working', async () => {
