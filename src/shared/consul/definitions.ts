@@ -7,6 +7,7 @@ import { maxTtlSeconds } from '../model/lease-times.ts';
 import { checkJson } from '../model/validation/json-values.ts';
 import { Fields, invalid } from './fields.ts';
 import * as known from './known-fields.ts';
+import { respellTarget } from './probe-targets.ts';
 
 /**
  * This file parses the request bodies of Consul's write API. Some clients match the text of errors, so those messages
@@ -216,8 +217,7 @@ function parseProbe(fields: Fields): CheckBody {
   if (!kind || every === 0) throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP and GRPC.');
   const interval = Math.max(1, every);
   const timeout = Math.min(fields.seconds('Timeout') || defaultTimeoutSeconds, maxTtlSeconds);
-  // A target without a host, such as ":8080", means localhost in Consul.
-  const target = fields.text(kind).replace(/^(https?:\/\/)?:(?![^/]*@)/i, '$1localhost:');
+  const target = respellTarget(fields.text(kind));
   const probe = { target, interval, timeout, ...thresholdsIn(fields) };
   if (kind === 'TCP') return { type: 'tcp', ...probe };
   const tls = {

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { isLoopback } from '../base/loopback.ts';
 import { endpointOf, endpointText } from '../model/endpoints.ts';
 import { serviceFields } from './known-fields.ts';
+import { respellTarget } from './probe-targets.ts';
 
 /** Turns what a running Consul shows of an instance back into a registration. */
 
@@ -72,7 +73,7 @@ export function probeOf(check: ShownCheck, node: string): CopiedCheck | null {
 
 /** Replaces a loopback host by the node's address. The agent probed from that node, but members probe from elsewhere. */
 function aimedAt(node: string, target: string): string {
-  const endpoint = endpointOf(target.replace(/^:/, 'localhost:'));
+  const endpoint = endpointOf(respellTarget(target));
   if (!endpoint || !(isLoopback(endpoint.host) || ['0.0.0.0', '::'].includes(endpoint.host))) return target;
   const authority = endpointText({ host: node, port: endpoint.port });
   return target.replace(/^(https?:\/\/(?:[^/?#]*@)?)?[^/?#]*/i, (_, start = '') => start + authority);
