@@ -22,6 +22,7 @@ import {
 } from '../../shared/model/keys/transactions.ts';
 import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
 import { keyQuotaLevel } from '../../state/registry/levels.ts';
+import { sessionReservesLevel } from '../../state/registry/locks/session-reserves.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
@@ -29,8 +30,11 @@ import type { Readiness } from './readiness.ts';
 import { keysRequestId } from './writes/request-ids.ts';
 import { type WriteParts, Writes } from './writes/writes.ts';
 
-/** Acquiring a lock may exceed the quota by this share, so that a program which fills the store stops no election. */
-const reserveForLocks = 1 / 20;
+/**
+ * Acquiring a lock may exceed the quota by these shares, so that a program which fills the store stops no election. A program
+ * can also fill the store with locks, so the sessions that a reserve of the sessions would admit get more.
+ */
+const reserveForLocks = { any: 0.05, rare: 0.075, short: 0.1 } as const;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
@@ -115,14 +119,27 @@ export class LocalKeys implements KeyService {
 
   #commandOf(operations: readonly KeyOperation[]): TransactKeysCommand {
     const { keys, bytes } = this.quota;
-    const reserve = this.#hasQuotaLevel && storesOnlyLocks(operations) ? reserveForLocks : 0;
+    const reserve = this.#hasQuotaLevel && storesOnlyLocks(operations) ? this.#reserveOfLocks(operations) : 0;
     const quota = { keys: keys + Math.ceil(keys * reserve), bytes: bytes + Math.ceil(bytes * reserve) };
     return { type: 'transact-keys', operations, quota };
+  }
+
+  #reserveOfLocks(operations: readonly KeyOperation[]): number {
+    const { sessions, position } = this.#context.state;
+    if (position.featureLevel < sessionReservesLevel) return reserveForLocks.any;
+    const shares = sessionIdsIn(operations).map((id) => {
+      const lease = sessions.find(id);
+      return reserveForLocks[(lease && sessions.reserves.forKeysOf(lease.session)) ?? 'any'];
+    });
+    return shares.length > 0 ? Math.min(...shares) : reserveForLocks.any;
   }
 
   async #write(operations: readonly KeyOperation[], options: ServedOptions): Promise<KeysResult> {
     const feature = fitsOlderReleases(operations) ? undefined : newerTransaction;
     await this.#writes.prepare(this.#commandOf(operations), options, feature);
+    // The reserve depends on the session, which another member may have created a moment ago.
+    const isUnknown = (id: string) => !this.#context.state.sessions.find(id);
+    if (sessionIdsIn(operations).some(isUnknown) && this.fullness >= 1) await this.#readiness.catchUp(options);
     // The quota depends on the feature level, which this member may have learned only now.
     const command = this.#commandOf(operations);
     return this.#writes.send(command, ['keys'], options, keysRequestId(command, options));
@@ -167,6 +184,10 @@ export class LocalKeys implements KeyService {
     await this.#context.scheduler.turn(isPrefix ? 'long' : 'request', client);
     if (isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
   }
+}
+
+function sessionIdsIn(operations: readonly KeyOperation[]): string[] {
+  return operations.flatMap((step) => (step.verb === 'lock' ? step.session : []));
 }
 
 function queryOf(step: KeyOperation): KeysQuery {

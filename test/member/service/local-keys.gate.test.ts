@@ -146,8 +146,28 @@ test.each([
   const { write, lock } = await filled(settings);
   await expect(write([lock('leader'), set('plain')])).rejects.toThrow(problem);
   expect(await write([lock('leader')])).toMatchObject({ isApplied: true });
-  await expect(write([lock('second'), lock('third')])).rejects.toThrow(problem);
+  await expect(write([lock('second'), lock('third'), lock('fourth')])).rejects.toThrow(problem);
 });
+
+test.each([
+  [14, [false, false]],
+  [15, [true, true]],
+])(
+  'at level %i, elections get their keys after long sessions have filled the store with locks: %j',
+  async (featureLevel, expected) => {
+    const { clock, cluster, other, write } = await started({ featureLevel, maxKeys: 120 });
+    const terms = { name: '', node: 'a', creator: '', ttlText: '', lockDelayNs: 0, nodeChecks: [], checks: [] };
+    const lockKey = async (id: string, lifeMs: number | null) => {
+      const creating = cluster.member(other).sessions.create({ ...terms, id, lifeMs, behavior: 'delete' }, {});
+      await clock.during(creating, 'the session');
+      return write([{ ...set(id), verb: 'lock', session: id }]).then(Boolean, () => false);
+    };
+    let results = 0;
+    while (await lockKey(`result-${results}`, 86_400_000)) results++;
+    expect(results).toBe(126);
+    expect([await lockKey('without-ttl', null), await lockKey('short', 30_000)]).toEqual(expected);
+  },
+);
 
 test('below level 10, larger transactions, the reserve and max-keys wait for the upgrade', async () => {
   const { write, lock, keys } = await filled({ featureLevel: 9, maxKeys: 5, maxStateBytes: 48_000 });

@@ -46,7 +46,8 @@ export class LocalSessions implements SessionService {
 
   /** The share of the quota that the sessions use, by their number or by their memory. */
   get fullness(): number {
-    return Math.max(this.used.sessions / maxSessions, this.used.bytes / this.#parts.quotas.leaseBytes);
+    const { sessions, bytes } = this.#sessions.usedOfQuota;
+    return Math.max(sessions / maxSessions, bytes / this.#parts.quotas.leaseBytes);
   }
 
   async create(session: SessionRequest, options: ServedOptions = {}): Promise<Session> {

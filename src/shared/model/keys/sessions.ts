@@ -46,7 +46,12 @@ export interface Session extends SessionRequest {
   readonly createIndex: number;
   /** Set from feature level 11 on, if the session was created with the token or through the agent of its node. */
   readonly isOfNode?: true;
+  /** Set from feature level 15 on, if the quota was full when the session was created. */
+  readonly reserve?: SessionReserve;
 }
+
+/** The reserves for elections, which come on top of the quotas. `session-reserves.ts` has their rules. */
+export type SessionReserve = 'short' | 'rare';
 
 export interface FoundSessions {
   readonly sessions: readonly Session[];

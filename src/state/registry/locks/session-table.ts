@@ -13,6 +13,7 @@ import {
   memoryOfSession,
   type Session,
   type SessionCheck,
+  type SessionRequest,
 } from '../../../shared/model/keys/sessions.ts';
 import type { CreateSessionCommand, SessionResult } from '../../../shared/model/leases/lease-commands.ts';
 import type { InstanceKey } from '../../../shared/model/service.ts';
@@ -23,12 +24,14 @@ import type { KeyStore } from '../keys/key-store.ts';
 import { lostLockBytesLevel, massSilenceLevel } from '../levels.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
 import { LostLocks, maxLostLockBytes } from './lost-locks.ts';
+import { SessionReserves, sessionReservesLevel } from './session-reserves.ts';
 
 const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
 /** Consul's sessions. They take their indexes from the key store, as they share one counter with the keys in Consul. */
 export class SessionTable {
   readonly lostLocks = new LostLocks();
+  readonly reserves = new SessionReserves();
   readonly #leases: BareLeases;
   readonly #counters: Counters;
   readonly #keys: KeyStore;
@@ -51,6 +54,12 @@ export class SessionTable {
 
   get used(): { readonly sessions: number; readonly bytes: number } {
     return { sessions: this.#leaseIds.size, bytes: this.#bytes };
+  }
+
+  /** What the sessions use without those in the reserves. */
+  get usedOfQuota(): SessionTable['used'] {
+    const inReserves = this.reserves.used;
+    return { sessions: this.#leaseIds.size - inReserves.sessions, bytes: this.#bytes - inReserves.bytes };
   }
 
   /** The index that a read of sessions shows. It is never 0. */
@@ -82,15 +91,22 @@ export class SessionTable {
       const outcome = this.#problemOf(check, true);
       if (outcome) return { type: 'session', outcome, position };
     }
-    if (this.#leaseIds.size >= maxSessions) return { type: 'session', outcome: 'full', limit: 'count' };
-    if (this.#bytes + memoryOfSession(request) > maxBytes) return { type: 'session', outcome: 'full', limit: 'bytes' };
+    const limit = this.#findExceededLimit(request, maxBytes);
+    const reserve = limit && this.#counters.featureLevel >= sessionReservesLevel && this.reserves.findRoom(request);
+    if (limit && !reserve) return { type: 'session', outcome: 'full', limit };
     const createIndex = this.#announce(request.id);
     const isOfNode = onNode?.node === request.node.toLowerCase();
-    const session: Session = { ...request, createIndex, ...(isOfNode && { isOfNode }) };
+    const session: Session = { ...request, createIndex, ...(isOfNode && { isOfNode }), ...(reserve && { reserve }) };
     const lease: SessionLease = { kind: 'session', ...this.#leases.newTimes(), lifeMs: request.lifeMs, session };
     this.#leases.begin(lease);
     this.add(lease);
     return { type: 'session', outcome: 'done', createIndex };
+  }
+
+  #findExceededLimit(request: SessionRequest, maxBytes: number): 'count' | 'bytes' | null {
+    const { sessions, bytes } = this.usedOfQuota;
+    if (sessions >= maxSessions) return 'count';
+    return bytes + memoryOfSession(request) > maxBytes ? 'bytes' : null;
   }
 
   /** Enters a stored lease into the indexes. */
@@ -98,6 +114,7 @@ export class SessionTable {
     if (this.#leaseIds.has(session.id)) throw new Error('The snapshot is damaged: a session is a duplicate.');
     this.#leaseIds.set(session.id, leaseId);
     this.#bytes += memoryOfSession(session);
+    this.reserves.count(session, 1);
     for (const text of session.checks.map(textOfInstance))
       this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
   }
@@ -108,6 +125,7 @@ export class SessionTable {
     this.#leases.delete(leaseId);
     this.#leaseIds.delete(id);
     this.#bytes -= memoryOfSession(session);
+    this.reserves.count(session, -1);
     for (const text of session.checks.map(textOfInstance)) {
       const ids = this.#byInstance.get(text);
       if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
@@ -165,6 +183,10 @@ export class SessionTable {
   }
 }
 
-export type ReadonlySessionTable = Pick<SessionTable, 'used' | 'index' | 'find' | 'all' | 'holdsLock'> & {
+export type ReadonlySessionTable = Pick<
+  SessionTable,
+  'used' | 'usedOfQuota' | 'index' | 'find' | 'all' | 'holdsLock'
+> & {
   readonly lostLocks: Omit<LostLocks, 'add'>;
+  readonly reserves: Pick<SessionReserves, 'forKeysOf'>;
 };
