@@ -1,19 +1,22 @@
-import { RegistryError } from '../model/errors.ts';
+import type { RegistryError } from '../model/errors.ts';
+import {
+  type Condition,
+  combine,
+  compare,
+  compile,
+  countComparisons,
+  type Filter,
+  invalidFilter,
+  negate,
+  type Operator,
+  quote,
+  type Shape,
+} from './filter-conditions.ts';
 
-/** Describes the fields that a filter can select in an object. `[Shape]` is an array whose elements have that shape. */
-export type Shape =
-  | 'text'
-  | 'number'
-  | 'flag'
-  | 'texts'
-  | 'map'
-  | readonly [Shape]
-  | { readonly [field: string]: Shape };
-
-export type Filter = (object: unknown) => boolean;
+export type { Filter, Shape };
 
 /** This limits the work of a read, because each comparison of a filter runs for each instance. */
-const maxCharacters = 2_000;
+export const maxFilterComparisons = 500;
 const maxDepth = 20;
 
 const token = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()[\]]|[\w./:-]+)\s*/y;
@@ -22,21 +25,24 @@ const syntax = 'Use ==, !=, in, contains and "is empty", with and, or, not and p
 
 /** Parses Consul's filter language, except for regular expressions and quantifiers. @throws RegistryError `invalid_parameter` */
 export function parseFilter(text: string, shape: Shape): Filter {
-  if (text.length > maxCharacters) throw invalid(`It must have at most ${maxCharacters} characters.`);
   const tokens: string[] = [];
   for (token.lastIndex = 0; token.lastIndex < text.length; ) {
     const at = token.lastIndex;
     const found = token.exec(text)?.[1];
-    if (found === undefined) throw invalid(`Character ${at + 1} is not expected. ${syntax}`);
+    if (found === undefined) throw invalidFilter(`Character ${at + 1} is not expected. ${syntax}`);
     tokens.push(found);
   }
-  const parser = new Parser(tokens, shape);
-  const filter = parser.alternatives(0);
+  const parser = new Parser(tokens.reverse(), shape);
+  const condition = parser.alternatives(0);
   if (tokens.length > 0) throw parser.unexpected();
-  return filter;
+  const comparisons = countComparisons(condition);
+  if (comparisons <= maxFilterComparisons) return compile(shape, condition);
+  throw invalidFilter(
+    `It has ${comparisons} comparisons, and the limit is ${maxFilterComparisons}. A list of values for one field counts as one comparison, so write such a list as (A == "x" or A == "y"), or split the filter.`,
+  );
 }
 
-/** A recursive descent parser. It removes each token that it has read from the given list. */
+/** A recursive descent parser. The given list has the tokens in reverse order, and the parser removes each token that it has read. */
 class Parser {
   readonly #tokens: string[];
   readonly #shape: Shape;
@@ -46,33 +52,34 @@ class Parser {
     this.#shape = shape;
   }
 
-  alternatives(depth: number): Filter {
-    const alternatives: Filter[][] = [];
+  get #next(): string | undefined {
+    return this.#tokens.at(-1);
+  }
+
+  alternatives(depth: number): Condition {
+    const alternatives: Condition[] = [];
     do {
-      const all: Filter[] = [];
+      const all: Condition[] = [];
       do all.push(this.#term(depth));
       while (this.#take('and'));
-      alternatives.push(all);
+      alternatives.push(combine('and', all));
     } while (this.#take('or'));
-    return (object) => alternatives.some((all) => all.every((filter) => filter(object)));
+    return combine('or', alternatives);
   }
 
-  #term(depth: number): Filter {
-    if (depth > maxDepth) throw invalid(`It must have at most ${maxDepth} levels.`);
-    if (this.#take('not')) {
-      const filter = this.#term(depth + 1);
-      return (object) => !filter(object);
-    }
+  #term(depth: number): Condition {
+    if (depth > maxDepth) throw invalidFilter(`It must have at most ${maxDepth} levels.`);
+    if (this.#take('not')) return negate(this.#term(depth + 1));
     if (!this.#take('(')) return this.#comparison();
-    const filter = this.alternatives(depth + 1);
+    const condition = this.alternatives(depth + 1);
     if (!this.#take(')')) throw this.unexpected();
-    return filter;
+    return condition;
   }
 
-  #comparison(): Filter {
+  #comparison(): Condition {
     const left = this.#operand();
     const selected = (operator: Operator, isNegated: boolean, value = '', selector = left.path) =>
-      comparing(this.#shape, selector, { selector, operator, isNegated, value });
+      compare(this.#shape, { selector, operator, isNegated, value });
     if (this.#take('==')) return selected('==', false, this.#operand().value);
     if (this.#take('!=')) return selected('==', true, this.#operand().value);
     const isState = this.#take('is');
@@ -85,9 +92,9 @@ class Parser {
 
   /** Reads a word both as a value and as a selector, because only the operator after it decides which one it is. */
   #operand(): { readonly value: string; readonly path: readonly string[] } {
-    if (/^["`]/.test(this.#tokens[0] ?? '')) return { value: this.#quoted(), path: [] };
-    if (!/^[\w-]/.test(this.#tokens[0] ?? '')) throw this.unexpected();
-    const value = this.#tokens.shift() ?? '';
+    if (/^["`]/.test(this.#next ?? '')) return { value: this.#quoted(), path: [] };
+    if (!/^[\w-]/.test(this.#next ?? '')) throw this.unexpected();
+    const value = this.#tokens.pop() ?? '';
     const path = value.split('.');
     while (this.#take('[')) {
       path.push(this.#quoted());
@@ -97,7 +104,7 @@ class Parser {
   }
 
   #quoted(): string {
-    const [text = ''] = this.#tokens;
+    const text = this.#next ?? '';
     try {
       const value: unknown = text.startsWith('`') ? text.slice(1, -1) : JSON.parse(text);
       if (typeof value === 'string' && this.#take(text)) return value;
@@ -108,68 +115,11 @@ class Parser {
   }
 
   #take(expected: string): boolean {
-    return this.#tokens[0] === expected && this.#tokens.shift() !== undefined;
+    return this.#next === expected && this.#tokens.pop() !== undefined;
   }
 
   unexpected(): RegistryError {
-    const [next] = this.#tokens;
-    return invalid(
-      `${next === undefined ? 'It ends too early' : `${JSON.stringify(next)} is not expected`}. ${syntax}`,
-    );
+    const next = this.#next;
+    return invalidFilter(`${next === undefined ? 'It ends too early' : `${quote(next)} is not expected`}. ${syntax}`);
   }
-}
-
-type Operator = '==' | 'contains' | 'is empty';
-
-interface Comparison {
-  readonly selector: readonly string[];
-  readonly operator: Operator;
-  readonly isNegated: boolean;
-  readonly value: string;
-}
-
-type Fields = Readonly<Record<string, unknown>>;
-
-/** An array of objects matches if any of its elements matches. @param path the part of the selector below `shape` */
-function comparing(shape: Shape, path: readonly string[], comparison: Comparison): Filter {
-  const [field, ...rest] = path;
-  const { selector, operator, isNegated, value } = comparison;
-  if (field === undefined) {
-    const holds = testOf(shape, operator, value);
-    if (holds && selector.length > 0) return (selected) => holds(selected) !== isNegated;
-    throw invalid(`${JSON.stringify(selector.join('.'))} is not a field that ${operator} can compare with this value.`);
-  }
-  if (Array.isArray(shape)) {
-    const filter = comparing(shape[0], path, comparison);
-    return (list) => (list as readonly unknown[]).some(filter);
-  }
-  const fields = typeof shape === 'object' ? (shape as Readonly<Record<string, Shape>>) : {};
-  const inner = shape === 'map' ? 'text' : Object.hasOwn(fields, field) ? fields[field] : undefined;
-  if (inner === undefined) {
-    const hint = typeof shape === 'object' ? ` Use ${Object.keys(fields).join(', ')}.` : '';
-    throw invalid(`The selector ${JSON.stringify(selector.join('.'))} is not supported.${hint}`);
-  }
-  const filter = comparing(inner, rest, comparison);
-  // Responses omit an empty `Kind`, so a missing field counts as an empty string.
-  if (shape !== 'map') return (object) => filter((object as Fields)[field] ?? '');
-  const ifAbsent = (operator === 'is empty') !== isNegated;
-  return (object) => (Object.hasOwn(object as Fields, field) ? filter((object as Fields)[field]) : ifAbsent);
-}
-
-function testOf(shape: Shape, operator: Operator, value: string): Filter | null {
-  const isCollection = shape === 'texts' || shape === 'map' || shape === 'text' || Array.isArray(shape);
-  if (operator === 'is empty') return isCollection ? (selected) => Object.keys(selected as object).length === 0 : null;
-  if (operator === 'contains') {
-    if (shape === 'map') return (selected) => Object.hasOwn(selected as object, value);
-    return shape === 'text' || shape === 'texts' ? (selected) => (selected as string).includes(value) : null;
-  }
-  const isOfType =
-    shape === 'text' ||
-    (shape === 'number' && /^-?\d+$/.test(value)) ||
-    (shape === 'flag' && /^(true|false)$/.test(value));
-  return isOfType ? (selected) => String(selected) === value : null;
-}
-
-function invalid(problem: string): RegistryError {
-  return new RegistryError('invalid_parameter', `The filter is not valid. ${problem}`, { field: 'filter' });
 }

@@ -56,9 +56,28 @@ test.each([
   ['(ID == a', 'ends too early'],
   ['ID == "a', 'Character 7'],
   [`${'('.repeat(30)}ID == a${')'.repeat(30)}`, 'at most 20 levels'],
-  [`ID == ${'a'.repeat(2_000)}`, 'at most 2000 characters'],
+  [Array(501).fill('a in ID').join(' or '), 'It has 501 comparisons, and the limit is 500'],
 ])('refuses filter %#, and never ignores it', (text, reason) => {
   expect(() => parseFilter(text, shape)).toThrow(reason);
+});
+
+test.each([
+  ['ID == VALUE', 'or', false],
+  ['(Checks.Status == VALUE)', 'or', false],
+  ['VALUE in Tags', 'or', false],
+  ['VALUE in Meta', 'or', false],
+  ['ID != VALUE', 'and', true],
+  ['not Meta.absent == VALUE', 'and', true],
+  ['VALUE not in Tags', 'and', true],
+])('10,000 times %s, joined by %s, reads the object no more often than one comparison', (term, joint, holds) => {
+  const countReads = (terms: number) => {
+    const text = Array.from({ length: terms }, (_, count) => term.replace('VALUE', `v${count}`)).join(` ${joint} `);
+    let reads = 0;
+    const counting = new Proxy(object, { get: (...given) => ++reads && Reflect.get(...given) });
+    expect(parseFilter(text, shape)(counting)).toBe(holds);
+    return reads;
+  };
+  expect(countReads(10_000)).toBe(countReads(1));
 });
 
 /** The expression has only the parentheses that it needs: `not` binds before `and`, and `and` before `or`. */

@@ -19,8 +19,8 @@ const reservedFiles = 192;
 const fewestConnections = 8;
 
 /**
- * A port allows one connection for each such amount of heap. Node keeps up to 16 KB of incomplete headers per
- * connection, which nothing else counts. So two full ports use less than half of the heap.
+ * A port allows one connection for each such amount of heap. Node keeps the incomplete headers of each
+ * connection, and nothing else counts their first 16 KB. So two full ports use less than half of the heap.
  */
 const heapPerConnection = 48 * 1024;
 

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { bytesPerOwnBuffer, inOwnMemory } from '../../../shared/base/own-memory.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import {
@@ -227,10 +228,20 @@ export interface Built<T> {
   readonly regions: readonly string[];
 }
 
-/** Returns the view that builds the body of a response. An invalid filter throws when the view runs. */
+const maxShortFilterCharacters = 2_000;
+
+/** Checks a long filter before a blocking query waits, and replaces it by a hash, because the cache does not count its keys. */
+function shortenForKey(selection: ConsulSelection, shape: Shape): object {
+  const { filter } = selection;
+  if (filter.length <= maxShortFilterCharacters) return selection;
+  parseFilter(filter, shape);
+  return { ...selection, filter: { hash: createHash('sha256').update(filter).digest('base64') } };
+}
+
+/** Returns the view that builds the body of a response. An invalid filter throws at the latest when the view runs. */
 export function viewOf<T>(form: Form<T>, selection: ConsulSelection): ListingView<Built<Buffer>> {
   return {
-    key: `${form.name} ${JSON.stringify(selection)}`,
+    key: `${form.name} ${JSON.stringify(shortenForKey(selection, form.shape))}`,
     isForLeader: !!selection.tags?.length && selectorOfTags(selection.tags).isForLeader,
     furtherEnvironments: () => selectorOfTags(selection.tags ?? []).further,
     *make(...read) {

@@ -8,6 +8,7 @@ import {
 } from '../../../shared/listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
 import { receiveLater } from '../admission/socket-turns.ts';
+import { IncompleteHead } from './long-heads.ts';
 
 /** The time at which each postponed request was read from its socket. */
 const arrivals = new WeakMap<IncomingMessage, number>();
@@ -39,23 +40,29 @@ export function beginInTurns(server: Server): void {
  * Limits how many packets are parsed in one turn of the event loop. A packet can contain 10,000 chunks of a body, which
  * take 15 ms to parse, and a client can keep sending chunks even after the response. Node alone would parse up to 2 MB
  * of each connection in one turn.
- * @param memory counts the packets that wait to be parsed
+ * @param memory counts the packets that wait to be parsed, and long URLs that are still arriving
  */
 export function parseInTurns(server: Server, memory: HeldMemory): void {
+  const heads = new WeakMap<Socket, IncompleteHead>();
+  server.prependListener('request', (request) => heads.get(request.socket)?.beginRequest(request));
   server.on('connection', (socket: Socket) => {
+    const head = new IncompleteHead(memory.of(socket));
+    heads.set(socket, head);
     const waiting = memory.of(socket);
     let isWaiting = false;
     let isTurn = false;
     interceptEvents(socket, (emit) => (event, ...values) => {
       if (event !== 'data') return emit(event, ...values);
+      const [bytes] = values as [Buffer];
       if (isTurn || processScheduler.isFree('receive')) {
         isTurn = false;
         waiting.set(0);
+        head.beginPacket(bytes.length);
         emit(event, ...values);
+        head.endPacket();
         if (socket.readableLength === 0) packets.delete(socket);
         return true;
       }
-      const [bytes] = values as [Buffer];
       socket.pause();
       socket.unshift(bytes);
       waiting.set(bytes.length);
@@ -73,7 +80,10 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
       receiveLater(socket, proceed, bytes.length);
       return true;
     });
-    socket.once('close', () => waiting.set(0));
+    socket.once('close', () => {
+      waiting.set(0);
+      head.close();
+    });
     parseFromDataEvents(socket);
   });
 }

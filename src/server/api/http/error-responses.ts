@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
+import { headTooLongMessage } from '../../../shared/listeners/request-head.ts';
 import { type ErrorCode, RegistryError } from '../../../shared/model/errors.ts';
 import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../error-table.ts';
 import { requestIdFrom } from '../request-id.ts';
@@ -183,8 +184,7 @@ function describeBroken(code: string | undefined): BrokenRequest {
       return {
         httpStatus: 431,
         code: 'payload_too_large',
-        message:
-          'The URL and the headers are longer than 16 KB together. Use fewer filters or shorter headers. A JWT can be this long if it lists too many groups.',
+        message: headTooLongMessage,
       };
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return { httpStatus: 408, code: 'service_unavailable', message: 'The request did not arrive in time. Retry.' };

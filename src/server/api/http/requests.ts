@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { maxPlainHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import { optional, parseConsistency, parseLongPoll } from '../../../shared/model/queries/queries.ts';
 import { leaseId } from '../../../shared/model/validation/registration-schemas.ts';
@@ -62,10 +63,14 @@ export const maxHeaders = 100;
 /** The estimated memory of one header, without its text. */
 const bytesPerHeader = 128;
 
-/** Estimates the memory of a request's URL and headers. */
-export function memoryOfHead({ url = '', rawHeaders }: Pick<IncomingMessage, 'url' | 'rawHeaders'>): number {
-  const textBytes = rawHeaders.reduce((sum, { length }) => sum + length, url.length);
-  return textBytes + (bytesPerHeader * rawHeaders.length) / 2;
+export function memoryOfHeaders({ rawHeaders }: Pick<IncomingMessage, 'rawHeaders'>): number {
+  return rawHeaders.reduce((sum, { length }) => sum + length, (bytesPerHeader * rawHeaders.length) / 2);
+}
+
+/** Estimates the memory of a request's URL and headers. A long filter is also kept decoded, with up to two bytes for a character. */
+export function memoryOfHead(request: Pick<IncomingMessage, 'url' | 'rawHeaders'>): number {
+  const { length } = request.url ?? '';
+  return memoryOfHeaders(request) + (length > maxPlainHeadBytes ? 3 * length : length);
 }
 
 /**

@@ -9,6 +9,7 @@ import fastify, {
 } from 'fastify';
 import { asSparse } from '../../../shared/base/sparse-objects.ts';
 import type { HostCheck } from '../../../shared/listeners/host-check.ts';
+import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
@@ -24,6 +25,7 @@ import { rejectBrokenRequest, rejectConnect, sendFastifyError } from '../http/er
 import { clientWentAway, HttpArrival, openCall } from '../http/exchange.ts';
 import { addFastPath } from '../http/fast-path/connection.ts';
 import { parseJsonBody } from '../http/json-body.ts';
+import { refuseLongHeads } from '../http/long-heads.ts';
 import { isBehindWrite, OpenResponses } from '../http/open-responses.ts';
 import { maxHeaders, memoryOfHead, queryOf, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
 import { pathsOf, protect, type Route, RouteTable, type ServedRoute } from '../http/route.ts';
@@ -166,6 +168,7 @@ function createServer({ services: { logger, limits }, budget }: Pipeline): Fasti
       // Node would reject a request without `Host` with an empty response. `refuseOddHeaders` explains the error
       // instead.
       requireHostHeader: false,
+      maxHeaderSize: maxHeadBytes,
     },
     keepAliveTimeout: keepAliveMs,
     forceCloseConnections: 'idle',
@@ -184,6 +187,7 @@ function createServer({ services: { logger, limits }, budget }: Pipeline): Fasti
   server.headersTimeout = limits.receiveTimeoutMs;
   // Node keeps one header more than the limit, so that a request with too many headers can be recognized.
   server.maxHeadersCount = maxHeaders + 1;
+  refuseLongHeads(server);
   beginInTurns(server);
   answers.watch(server);
   server.on('connect', (_request, socket) => rejectConnect(socket));
