@@ -10,6 +10,6 @@ export function refuseOtherNamespace(name: unknown, place: string): void {
   if (name === undefined || (typeof name === 'string' && /^(default)?$/i.test(name))) return;
   throw new RegistryError(
     'validation_error',
-    `Manifest has no namespaces or partitions other than "default". Omit ${place}, and keep the data apart with prefixes of keys and names of services.`,
+    `Manifest has no namespaces or partitions other than "default". Omit ${place}, and keep services apart with environments: set Meta.environment when you register, and select it with ?tag (docs/environments.md). Keep keys apart with prefixes.`,
   );
 }
