@@ -6,6 +6,19 @@ import { RegistryError } from '../model/errors.ts';
 /** `agent/self` reports this version. The tests compare Manifest's responses with those of this release of Consul. */
 export const consulVersion = '1.7.3';
 
+/** The versions of the gossip protocol, which Consul shows for each machine. */
+export const gossipProtocols = {
+  ProtocolMin: 1,
+  ProtocolMax: 5,
+  ProtocolCur: 2,
+  DelegateMin: 2,
+  DelegateMax: 5,
+  DelegateCur: 4,
+} as const;
+
+/** Manifest computes no network coordinates. This is the coordinate of a Consul agent that has measured nothing yet. */
+export const initialCoordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, Adjustment: 0, Height: 0.00001 } as const;
+
 export const defaultReason =
   'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
 
@@ -64,6 +77,7 @@ type AggregatedStatus = keyof typeof httpStatuses;
 interface ShownCheck {
   readonly Status: string;
   readonly Type?: unknown;
+  readonly Definition?: object;
 }
 
 export interface AgentServiceHealth {
@@ -76,7 +90,14 @@ function worstOf(statuses: readonly string[]): AggregatedStatus {
   return (['maintenance', 'critical', 'warning'] as const).find((status) => statuses.includes(status)) ?? 'passing';
 }
 
-export function serviceHealthOf(Service: object, Checks: readonly ShownCheck[]): AgentServiceHealth {
+/** Only in `agent/health/service`, Consul also sends the empty fields of a check's definition. */
+const emptyDefinition = {
+  ...{ Interval: '0s', Timeout: '0s', DeregisterCriticalServiceAfter: '0s' },
+  ...{ HTTP: '', Header: null, Method: '', Body: '', TLSSkipVerify: false, TCP: '' },
+};
+
+export function serviceHealthOf(Service: object, checks: readonly ShownCheck[]): AgentServiceHealth {
+  const Checks = checks.map((check) => ({ ...check, Definition: { ...emptyDefinition, ...check.Definition } }));
   const AggregatedStatus = worstOf(Checks.map(({ Type, Status }) => (Type === 'maintenance' ? Type : Status)));
   return { AggregatedStatus, Service, Checks };
 }

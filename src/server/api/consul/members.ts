@@ -1,7 +1,7 @@
 /** Builds the response of `agent/members`, which lists the members of the cluster as servers and the nodes as clients. */
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
-import { consulVersion } from '../../../shared/consul/agent-api.ts';
+import { consulVersion, gossipProtocols } from '../../../shared/consul/agent-api.ts';
 import type { ListingView } from '../../../shared/model/compat.ts';
 import { nodeOf } from '../../../shared/model/consul/shown-service.ts';
 import { endpointOf } from '../../../shared/model/endpoints.ts';
@@ -14,8 +14,6 @@ import { flagOf } from './requests.ts';
 /** The numbers with which Consul's gossip protocol reports the status of a machine. */
 const [alive, failed] = [1, 4];
 
-const protocols = { ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 4 };
-
 interface Machine {
   readonly Name: string;
   readonly Addr: string;
@@ -25,7 +23,7 @@ interface Machine {
 
 function toJson({ isAlive, ...machine }: Machine, role: 'consul' | 'node', dc: string): string {
   const Tags = { build: `${consulVersion}:`, dc, role, segment: '', vsn: '2', vsn_max: '3', vsn_min: '2' };
-  return JSON.stringify({ ...machine, Tags, Status: isAlive ? alive : failed, ...protocols });
+  return JSON.stringify({ ...machine, Tags, Status: isAlive ? alive : failed, ...gossipProtocols });
 }
 
 function nodesView(datacenter: string): ListingView<string> {

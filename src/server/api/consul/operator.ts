@@ -32,6 +32,9 @@ export function raftConfigurationOf(members: readonly MemberStatus[], leader: st
   return { Servers, Index: 0 };
 }
 
+/** This is the zero time of Go. Members do not record when the health of a server has last changed. */
+const unknownTime = '0001-01-01T00:00:00Z';
+
 /** The cluster is healthy only if all of its servers are, as in Consul. */
 export function autopilotHealthOf({ members, leader, failures_tolerated }: ClusterStatus): AutopilotHealth {
   const Servers = members.map((member) => ({
@@ -43,6 +46,7 @@ export function autopilotHealthOf({ members, leader, failures_tolerated }: Clust
     LastTerm: member.term,
     LastIndex: member.commit_index,
     Healthy: leader !== null && keepsUp(member),
+    StableSince: unknownTime,
   }));
   const Healthy = leader !== null && Servers.every((server) => server.Healthy);
   return { Healthy, FailureTolerance: failures_tolerated, Servers };

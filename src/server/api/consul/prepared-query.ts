@@ -26,7 +26,7 @@ import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { allChecksOf, entryOf, toHealthEntry } from './entries.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import { restOfPath, valuesOf } from './requests.ts';
+import { consistencyOf, restOfPath, valuesOf } from './requests.ts';
 import { type Built, findingNearest, hasNames } from './views.ts';
 
 interface Query {
@@ -74,8 +74,24 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   // Many clients use only the first instance.
   const start = Math.floor(Math.random() * body.length);
   const nodes = [...body.slice(start), ...body.slice(0, start)].slice(0, limit);
-  const rest = JSON.stringify({ Service: name, DNS: { TTL: '' }, Datacenter, Failovers });
+  const rest = JSON.stringify({
+    Service: name,
+    DNS: { TTL: '' },
+    Datacenter,
+    Failovers,
+    ...readQueryMeta(request, reply),
+  });
   return Buffer.from(`{"Nodes":[${nodes.join(',')}],${rest.slice(1)}`);
+}
+
+/** Consul repeats in the body what the headers say about the read. `LastContact` is in nanoseconds there. */
+function readQueryMeta(request: RestRequest, reply: RestReply): object {
+  return {
+    Index: Number(reply.getHeader('x-consul-index')),
+    LastContact: Math.round(1e6 * Number(reply.getHeader('x-consul-lastcontact'))),
+    KnownLeader: reply.getHeader('x-consul-knownleader') === 'true',
+    ConsistencyLevel: consistencyOf(request) ?? 'consistent',
+  };
 }
 
 /**

@@ -1,12 +1,20 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
-import { agentHealthResponse, consulVersion, defaultReason, unknown } from '../../../shared/consul/agent-api.ts';
+import {
+  agentHealthResponse,
+  consulVersion,
+  defaultReason,
+  gossipProtocols,
+  initialCoordinate,
+  unknown,
+} from '../../../shared/consul/agent-api.ts';
 import { parseCatalogRegistration, parseCatalogRemoval } from '../../../shared/consul/catalog-requests.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../../shared/consul/definitions.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import type { CheckResult } from '../../../shared/model/checks/checks.ts';
 import { consulKey, keyOfNode, type ListingScope } from '../../../shared/model/compat.ts';
+import { hashOf } from '../../../shared/model/consul/native-names.ts';
 import { endpointOf } from '../../../shared/model/endpoints.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import { parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
@@ -215,11 +223,14 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     read('/agent/checks', (request, reply) => list(request, reply, ofAgent(request), forms.agentChecks)),
     route('GET', '/agent/service/*', operations.listing, async (request, reply) => {
       const id = restOfPath(request, 'service ID');
-      const [service] = Object.values(
+      const [service] = Object.values<Readonly<Record<string, unknown>>>(
         JSON.parse(String(await list(request, reply, ofAgent(request, id), forms.agentServices))),
       );
       if (!service) throw unknown('service', id);
-      sendJson(reply, service);
+      // A new result of a check raises the indexes, but changes nothing in the service.
+      const { CreateIndex: _created, ModifyIndex: _modified, ...content } = service;
+      const ContentHash = hashOf(JSON.stringify(content));
+      sendJson(reply.header('x-consul-contenthash', ContentHash), { ...service, ContentHash });
     }),
     ...['/event/list', '/query'].map((path) => read(path, nothing)),
     read('/query/{name}/execute', (request, reply) => executeQuery(request, reply, options)),
@@ -341,9 +352,24 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     ofMembers('/agent/self', (members, leader, request) => {
       const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
       return {
-        Config: { Datacenter: datacenter, NodeName: nodeId, NodeID: '', Server: true, Version: consulVersion },
+        Config: {
+          Datacenter: datacenter,
+          NodeName: nodeId,
+          NodeID: '',
+          Revision: '',
+          Server: true,
+          Version: consulVersion,
+        },
         DebugConfig: { DNSPort: options.dnsPort ?? -1 },
-        Member: { Name: nodeId, Addr: host, Port: port, Status: 1, Tags: { dc: datacenter, role: 'consul' } },
+        Coord: initialCoordinate,
+        Member: {
+          Name: nodeId,
+          Addr: host,
+          Port: port,
+          Status: 1,
+          Tags: { dc: datacenter, role: 'consul' },
+          ...gossipProtocols,
+        },
         Stats: {
           consul: { server: 'true', leader: String(leader === nodeId), leader_addr: addressOfLeader(members, leader) },
         },
