@@ -5,11 +5,10 @@
 
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { CusumTest, Evidence } from './cusum.ts';
+import { ErrorHistory, ErrorTest } from './error-test.ts';
 import { FailingRequests } from './failing-requests.ts';
 import { isErrorStatus, isRedirect, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
-const windowSize = 5;
-const errorsOfOutlier = 3;
 const attemptsOfSteady = 3;
 
 /** An instance that has failed all its requests after this many early ends of a pause is really broken. */
@@ -20,9 +19,7 @@ const maxDoubtedRedirects = 10;
 
 /** The latest responses of one registration. */
 export class RecentResponses {
-  /** One bit for each of the last five requests that were served. It is set for the status 500 or 429. */
-  #bits = 0;
-  /** Whether the latest request that was served has got one of these statuses. */
+  /** Whether the latest request that was served has got the status 500 or 429. */
   hasJustFailed = false;
   isOutlier = false;
   latest: Outcome | undefined;
@@ -30,16 +27,11 @@ export class RecentResponses {
   untilSteady = 0;
   /** How often a pause has ended early since a request last worked. */
   earlyEnds = 0;
-  /** The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs. */
-  readonly ofErrors = new Evidence();
+  readonly ofErrors = new ErrorHistory();
+  /** These two kinds of failure are also judged apart, so that a user's 429 does not hide a broken instance. */
+  readonly ofServerErrors = new ErrorHistory();
   readonly ofUnserved = new Evidence();
   #doubtedRedirects = 0;
-
-  get errors(): number {
-    let count = 0;
-    for (let bits = this.#bits; bits > 0; bits >>= 1) count += bits & 1;
-    return count;
-  }
 
   /**
    * Returns whether an outcome says anything about the instance. A broken program's router still redirects to its own
@@ -56,10 +48,6 @@ export class RecentResponses {
     else if (isLinked) this.#doubtedRedirects = maxDoubtedRedirects;
     return true;
   }
-
-  add(isError: boolean): void {
-    this.#bits = ((this.#bits << 1) | Number(isError)) % 2 ** windowSize;
-  }
 }
 
 export interface JudgedInstance {
@@ -69,13 +57,13 @@ export interface JudgedInstance {
 
 export class OutlierDetector {
   #siblings: ReadonlySet<RecentResponses> = new Set();
-  /** How many of the siblings have a recent error, and how many are outliers. */
-  #withErrors = 0;
+  /** How many of the siblings are outliers. */
   #outliers = 0;
   /** How many of the siblings have served their last three attempts. */
   #steady = 0;
   readonly #failingRequests = new FailingRequests();
-  readonly #errorTest = new CusumTest();
+  readonly #errorTest = new ErrorTest();
+  readonly #serverErrorTest = new ErrorTest();
   readonly #unservedTest = new CusumTest();
   /** The paused instances that accept connections. Bad requests may have caused their failures. */
   readonly #doubted = new Map<RecentResponses, CircuitBreaker>();
@@ -83,11 +71,10 @@ export class OutlierDetector {
   /** Takes the instances that may get calls. */
   update(siblings: readonly RecentResponses[]): void {
     this.#siblings = new Set(siblings);
-    this.#withErrors = 0;
-    this.#outliers = 0;
-    for (const each of siblings) this.#count(each, 1);
+    this.#outliers = siblings.filter(({ isOutlier }) => isOutlier).length;
     this.#steady = siblings.filter(({ untilSteady }) => untilSteady === 0).length;
     this.#errorTest.update(siblings.map(({ ofErrors }) => ofErrors));
+    this.#serverErrorTest.update(siblings.map(({ ofServerErrors }) => ofServerErrors));
     this.#unservedTest.update(siblings.map(({ ofUnserved }) => ofUnserved));
     for (const each of this.#doubted.keys()) if (!this.#siblings.has(each)) this.#doubted.delete(each);
   }
@@ -107,7 +94,7 @@ export class OutlierDetector {
     else if (isUnserved(outcome)) isSuspect = this.#noteUnserved(instance, nowMs);
     // An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
     else if (!(responses.isOutlier && breaker.isPaused(nowMs)))
-      isSuspect = this.#noteServed(instance, request, isErrorStatus(outcome), nowMs);
+      isSuspect = this.#noteServed(instance, request, outcome, nowMs);
     if (breaker.isTripped && !isUnseen(outcome) && this.#siblings.has(responses)) this.#doubted.set(responses, breaker);
     else if (this.#doubted.size > 0) this.#doubted.delete(responses);
     return isSuspect;
@@ -129,28 +116,28 @@ export class OutlierDetector {
     return isSuspect;
   }
 
-  #noteServed({ breaker, responses }: JudgedInstance, request: string, isError: boolean, nowMs: number): boolean {
+  #noteServed({ breaker, responses }: JudgedInstance, request: string, outcome: Outcome, nowMs: number): boolean {
+    const isError = isErrorStatus(outcome);
     responses.hasJustFailed = isError;
     if (!isError) responses.earlyEnds = 0;
     this.#unservedTest.note(responses.ofUnserved, false);
     const isBadRequest = this.#failingRequests.note(responses, request, isError);
-    const isSuspect = !isBadRequest && this.#siblings.has(responses) && this.#judge(responses, isError);
+    const isSuspect = !isBadRequest && this.#siblings.has(responses) && this.#judge(responses, outcome);
     if (!responses.isOutlier) breaker.reset();
     else if (isError || !breaker.isTripped) breaker.trip(nowMs);
     return isSuspect;
   }
 
-  #judge(responses: RecentResponses, isError: boolean): boolean {
-    const isSuspect = this.#errorTest.note(responses.ofErrors, isError);
-    this.#count(responses, -1);
-    responses.add(isError);
-    const others = this.#siblings.size - 1;
-    const doOthersWork = others > 0 && 2 * (others - this.#withErrors) >= others;
+  #judge(responses: RecentResponses, outcome: Outcome): boolean {
+    const { ofErrors, ofServerErrors } = responses;
+    const isSuspect = this.#errorTest.note(ofErrors, isErrorStatus(outcome));
+    const isSuspectByServerErrors = outcome !== 429 && this.#serverErrorTest.note(ofServerErrors, outcome === 500);
+    const standsOut = this.#errorTest.standsOut(ofErrors) || this.#serverErrorTest.standsOut(ofServerErrors);
+    this.#outliers -= Number(responses.isOutlier);
     const hasRoom = 2 * (this.#outliers + 1) <= this.#siblings.size;
-    const isImprobable = responses.errors >= errorsOfOutlier && responses.ofErrors.isEnough;
-    responses.isOutlier = isImprobable && doOthersWork && hasRoom;
-    this.#count(responses, 1);
-    return isSuspect;
+    responses.isOutlier = standsOut && hasRoom;
+    this.#outliers += Number(responses.isOutlier);
+    return isSuspect || isSuspectByServerErrors;
   }
 
   /** A burst of bad requests can pause a healthy instance. That costs calls only when the others cannot carry its load. */
@@ -162,15 +149,11 @@ export class OutlierDetector {
       if (responses.isOutlier) this.#outliers--;
       responses.isOutlier = false;
       responses.hasJustFailed = false;
-      responses.ofErrors.sum = 0;
+      responses.ofErrors.evidence.sum = 0;
+      responses.ofServerErrors.evidence.sum = 0;
       responses.ofUnserved.sum = 0;
     }
     this.#doubted.clear();
-  }
-
-  #count({ errors, isOutlier }: RecentResponses, sign: 1 | -1): void {
-    if (errors > 0) this.#withErrors += sign;
-    if (isOutlier) this.#outliers += sign;
   }
 }
 

@@ -9,11 +9,10 @@ from typing import Dict, FrozenSet, Optional, Sequence
 
 from .circuit_breaker import CircuitBreaker
 from .cusum import CusumTest, Evidence
+from .error_test import ErrorHistory, ErrorTest
 from .failing_requests import FailingRequests
 from .outcomes import ERROR_STATUSES, REDIRECTS, UNSEEN, UNSERVED, Outcome
 
-_WINDOW_SIZE = 5
-_ERRORS_OF_OUTLIER = 3
 _ATTEMPTS_OF_STEADY = 3
 
 #: An instance that has failed all its requests after this many early ends of a pause is really broken.
@@ -29,10 +28,7 @@ class RecentResponses:
     """The latest responses of one registration."""
 
     def __init__(self) -> None:
-        #: One bit for each of the last five requests that were served. It is set for the status 500 or 429.
-        self._bits = 0
-        self.errors = 0
-        #: Whether the latest request that was served has got one of these statuses.
+        #: Whether the latest request that was served has got the status 500 or 429.
         self.has_just_failed = False
         self.is_outlier = False
         self.latest: Optional[Outcome] = None
@@ -40,8 +36,9 @@ class RecentResponses:
         self.until_steady = 0
         #: How often a pause has ended early since a request last worked.
         self.early_ends = 0
-        #: The two kinds of failure are judged apart, so that a user's 429 does not hide an instance that hangs.
-        self.of_errors, self.of_unserved = Evidence(), Evidence()
+        self.of_errors = ErrorHistory()
+        #: These two kinds of failure are also judged apart, so that a user's 429 does not hide a broken instance.
+        self.of_server_errors, self.of_unserved = ErrorHistory(), Evidence()
         self._doubted_redirects = 0
 
     def counts(self, outcome: Outcome, is_linked: bool) -> bool:
@@ -62,31 +59,26 @@ class RecentResponses:
             self._doubted_redirects = _MAX_DOUBTED_REDIRECTS
         return True
 
-    def add(self, is_error: bool) -> None:
-        self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)
-        self.errors = bin(self._bits).count("1")
-
 
 class OutlierDetector:
     def __init__(self) -> None:
         self._siblings: FrozenSet[RecentResponses] = frozenset()
-        #: How many of the siblings have a recent error, and how many are outliers.
-        self._with_errors = self._outliers = 0
+        #: How many of the siblings are outliers.
+        self._outliers = 0
         #: How many of the siblings have served their last three attempts.
         self._steady = 0
         self._failing_requests = FailingRequests()
-        self._error_test, self._unserved_test = CusumTest(), CusumTest()
+        self._error_test, self._server_error_test, self._unserved_test = ErrorTest(), ErrorTest(), CusumTest()
         #: The paused instances that accept connections. Bad requests may have caused their failures.
         self._doubted: Dict[RecentResponses, CircuitBreaker] = {}
 
     def update(self, siblings: Sequence[RecentResponses]) -> None:
         """Takes the instances that may get calls."""
         self._siblings = frozenset(siblings)
-        self._with_errors = self._outliers = 0
-        for each in siblings:
-            self._count(each, 1)
+        self._outliers = sum(each.is_outlier for each in siblings)
         self._steady = sum(not each.until_steady for each in siblings)
         self._error_test.update([each.of_errors for each in siblings])
+        self._server_error_test.update([each.of_server_errors for each in siblings])
         self._unserved_test.update([each.of_unserved for each in siblings])
         self._doubted = {each: breaker for each, breaker in self._doubted.items() if each in self._siblings}
 
@@ -97,7 +89,7 @@ class OutlierDetector:
             request: the method, the path and the query.
         """
         # Usually an instance works as it did before.
-        has_past = responses.of_errors.rate or responses.of_unserved.rate or self._failing_requests.failing_at
+        has_past = responses.of_errors.evidence.rate or responses.of_unserved.rate or self._failing_requests.failing_at
         if outcome == 200 == responses.latest and not (has_past or responses.until_steady):
             return False
         # An instance that is full answers 503 between its other outcomes, whereas a broken one answers nothing else.
@@ -112,7 +104,7 @@ class OutlierDetector:
             is_suspect = self._note_unserved(breaker, responses)
         # An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
         elif not (responses.is_outlier and breaker.is_paused()):
-            is_suspect = self._note_served(breaker, responses, request, outcome in ERROR_STATUSES)
+            is_suspect = self._note_served(breaker, responses, request, outcome)
         if breaker.is_tripped and outcome not in UNSEEN and responses in self._siblings:
             self._doubted[responses] = breaker
         else:
@@ -133,32 +125,29 @@ class OutlierDetector:
         breaker.failed(responses.of_unserved.is_enough, may_pause)
         return is_suspect
 
-    def _note_served(self, breaker: CircuitBreaker, responses: RecentResponses, request: str, is_error: bool) -> bool:
-        responses.has_just_failed = is_error
+    def _note_served(self, breaker: CircuitBreaker, responses: RecentResponses, request: str, outcome: Outcome) -> bool:
+        is_error = responses.has_just_failed = outcome in ERROR_STATUSES
         if not is_error:
             responses.early_ends = 0
         self._unserved_test.note(responses.of_unserved, False)
         is_bad_request = self._failing_requests.note(responses, request, is_error)
-        is_suspect = not is_bad_request and responses in self._siblings and self._judge(responses, is_error)
+        is_suspect = not is_bad_request and responses in self._siblings and self._judge(responses, outcome)
         if not responses.is_outlier:
             breaker.reset()
         elif is_error or not breaker.is_tripped:
             breaker.trip()
         return is_suspect
 
-    def _judge(self, responses: RecentResponses, is_error: bool) -> bool:
-        is_suspect = self._error_test.note(responses.of_errors, is_error)
-        if not (is_error or responses.errors):
-            return False
-        self._count(responses, -1)
-        responses.add(is_error)
-        others = len(self._siblings) - 1
-        do_others_work = others > 0 and 2 * (others - self._with_errors) >= others
+    def _judge(self, responses: RecentResponses, outcome: Outcome) -> bool:
+        errors, server_errors = responses.of_errors, responses.of_server_errors
+        is_suspect = self._error_test.note(errors, outcome in ERROR_STATUSES)
+        is_suspect_by_server_errors = outcome != 429 and self._server_error_test.note(server_errors, outcome == 500)
+        stands_out = self._error_test.stands_out(errors) or self._server_error_test.stands_out(server_errors)
+        self._outliers -= responses.is_outlier
         has_room = 2 * (self._outliers + 1) <= len(self._siblings)
-        is_improbable = responses.errors >= _ERRORS_OF_OUTLIER and responses.of_errors.is_enough
-        responses.is_outlier = is_improbable and do_others_work and has_room
-        self._count(responses, 1)
-        return is_suspect
+        responses.is_outlier = stands_out and has_room
+        self._outliers += responses.is_outlier
+        return is_suspect or is_suspect_by_server_errors
 
     def _end_doubtful_pauses(self) -> None:
         """A burst of bad requests can pause a healthy instance. That costs calls only when the others cannot carry its load."""
@@ -170,10 +159,4 @@ class OutlierDetector:
             breaker.reset()
             self._outliers -= responses.is_outlier
             responses.is_outlier = responses.has_just_failed = False
-            responses.of_errors.sum = responses.of_unserved.sum = 0
-
-    def _count(self, responses: RecentResponses, sign: int) -> None:
-        if responses.errors:
-            self._with_errors += sign
-        if responses.is_outlier:
-            self._outliers += sign
+            responses.of_errors.evidence.sum = responses.of_server_errors.evidence.sum = responses.of_unserved.sum = 0
