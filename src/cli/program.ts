@@ -46,6 +46,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     why: async () => (await import('./commands/instances/why.ts')).addWhyCommand,
     wait: async () => (await import('./commands/instances/wait.ts')).addWaitCommand,
     graph: async () => (await import('./commands/instances/graph.ts')).addGraphCommand,
+    previews: async () => (await import('./commands/instances/previews.ts')).addPreviewsCommand,
   },
   'Connecting other systems': {
     import: async () => (await import('./commands/instances/import.ts')).addImportCommand,

@@ -1,4 +1,5 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { isPreview } from '../shared/model/environment-names.ts';
 import { defaultDatacenter } from '../shared/model/regions/datacenters.ts';
 import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
@@ -24,6 +25,7 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: PageCompo
   'nodes/one': () => import('./pages/nodes/node-page.tsx'),
   nodes: () => import('./pages/nodes/nodes-page.tsx'),
   graph: () => import('./pages/graph/graph-page.tsx'),
+  previews: () => import('./pages/previews/previews-page.tsx'),
   locks: () => import('./pages/locks/locks-page.tsx'),
   keys: () => import('./pages/keys/keys-page.tsx'),
   cluster: () => import('./pages/cluster/cluster-page.tsx'),
@@ -100,11 +102,12 @@ function usePage(name: string): PageComponent | null {
  * warning themselves, beside their filters.
  */
 function ignoredParameters({ page, subject, query }: PageRoute): readonly string[] {
-  if (page === '' || page === 'tokens' || page === 'nodes') return unknownParameters(query, []);
+  if (page === '' || page === 'tokens' || page === 'nodes' || page === 'previews') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
   if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
   if (page === 'keys') return unknownParameters(query, ['folder', 'key', 'new']);
-  if (page === 'graph') return unknownParameters(query, ['show']);
+  if (page === 'graph')
+    return unknownParameters(query, isPreview(query.environment) ? ['show', 'environment'] : ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
 }
@@ -131,7 +134,7 @@ function Registry() {
   const main = useRef<HTMLElement>(null);
   const isFirst = useRef(true);
   useEffect(() => {
-    const title = pageTitles.get(page);
+    const title = pageTitles.get(page) ?? (page === 'previews' && 'Previews');
     const region = ownRegion.value !== defaultDatacenter && ownRegion.value;
     document.title = withoutBidiControls([subject, title, region, 'Manifest'].filter(Boolean).join(' – '));
   }, [page, subject, ownRegion.value]);

@@ -62,6 +62,7 @@ describe('help', () => {
       'why',
       'wait',
       'graph',
+      'previews',
       'import',
       'sync',
       'sources',

@@ -1,5 +1,6 @@
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
-import { failingCallsOf, type Verdict, verdictIn } from '../../shared/model/verdict.ts';
+import { isBorrowed, limitGraph } from '../../shared/model/environment-graph.ts';
+import { failingCallsOf, namedEnvironmentOf } from '../../shared/model/verdict.ts';
 import { paint, printable } from './output.ts';
 import { colourOfState, type Judged, stateText } from './verdicts.ts';
 
@@ -10,48 +11,28 @@ export function partOf(graph: DependencyGraph, name: string, direction: Directio
   const next = neighbours(graph, direction);
   const inside = new Set([name]);
   for (const each of inside) for (const to of next.get(each) ?? []) inside.add(to);
-  return limitedTo(graph, inside);
-}
-
-/** Returns the subgraph of the services of one environment and their direct dependencies, with their verdicts there. */
-export function graphIn(graph: DependencyGraph, environment: string | undefined): DependencyGraph {
-  if (environment === undefined) return graph;
-  const narrowed = <T extends { readonly verdict?: Verdict | undefined }>(node: T): T =>
-    node.verdict ? { ...node, verdict: verdictIn(node.verdict, environment) } : node;
-  const services = graph.services.map(narrowed);
-  const running = new Set(services.flatMap(({ name, verdict }) => (verdict?.state === 'stopped' ? [] : name)));
-  const edges = graph.edges.filter(({ from }) => running.has(from));
-  const missing = graph.missing.map((each) =>
-    narrowed({ ...each, required_by: each.required_by.filter((name) => running.has(name)) }),
-  );
-  return limitedTo({ ...graph, services, edges, missing }, new Set([...running, ...edges.map(({ to }) => to)]));
-}
-
-function limitedTo(graph: DependencyGraph, inside: ReadonlySet<string>): DependencyGraph {
-  const within = (names: readonly string[]) => names.filter((each) => inside.has(each));
-  return {
-    services: graph.services.filter((service) => inside.has(service.name)),
-    edges: graph.edges.filter(({ from, to }) => inside.has(from) && inside.has(to)),
-    missing: graph.missing
-      .filter((missing) => inside.has(missing.name))
-      .map((missing) => ({ ...missing, required_by: within(missing.required_by) })),
-    cycles: graph.cycles.filter((cycle) => cycle.every((each) => inside.has(each))),
-    startup_order: graph.startup_order.map(within).filter((level) => level.length > 0),
-  };
+  return limitGraph(graph, inside);
 }
 
 /**
  * Renders the graph as a text tree. Each subtree is shown once, and further occurrences say "see above".
  * @param root the service at the top; with `null`, each service without a parent begins its own tree
+ * @param environment the environment to which the graph is narrowed
  */
-export function renderTree(graph: DependencyGraph, root: string | null, direction: Direction, colour: boolean): string {
+export function renderTree(
+  graph: DependencyGraph,
+  root: string | null,
+  direction: Direction,
+  colour: boolean,
+  environment?: string,
+): string {
   const next = neighbours(graph, direction);
   const nodes = new Map(nodesOf(graph));
   const shown = new Set<string>();
   const lines: string[] = [];
   const label = (name: string, more: string) => {
     const health = nodes.get(name) ?? { status: 'missing' };
-    return `${printable(name)} ${paint(printable(stateText(health)), colourOfState(health), colour)}${paint(more, 'dim', colour)}`;
+    return `${printable(name)} ${paint(printable(stateText(health)), colourOfState(health), colour)}${paint(markBorrowed(health, environment) + more, 'dim', colour)}`;
   };
   // The traversal uses an explicit stack, because recursion would overflow on a long chain of dependencies.
   const show = (start: string) => {
@@ -87,6 +68,12 @@ export function renderTree(graph: DependencyGraph, root: string | null, directio
   return `${[...lines, ...problems(graph, colour)].join('\n')}\n`;
 }
 
+function markBorrowed({ verdict }: Judged, environment: string | undefined): string {
+  if (!verdict || !isBorrowed(verdict, environment)) return '';
+  const lender = namedEnvironmentOf(verdict);
+  return lender ? ` (borrowed from ${printable(lender)})` : ' (borrowed)';
+}
+
 /** Callers need not declare their dependencies, so the tree may lack these edges. */
 function failingEdgesOf({ name, verdict }: DependencyGraph['services'][number]): readonly string[] {
   return failingCallsOf(verdict).flatMap(({ callers, unreached }) => [
@@ -99,7 +86,10 @@ function problems(graph: DependencyGraph, colour: boolean): string[] {
   const lines = [
     // A missing service gets no line if no service in this subgraph requires it, as happens when it is the root.
     ...graph.missing
-      .filter(({ required_by, verdict }) => required_by.length > 0 && verdict?.needs_attention !== false)
+      .filter(
+        ({ required_by, verdict }) =>
+          required_by.length > 0 && (verdict?.needs_attention !== false || verdict.state === 'missing'),
+      )
       .map(
         ({ name, required_by, verdict }) =>
           `${stateText({ status: 'missing', verdict })}: ${name}, required by ${required_by.join(', ')}`,
@@ -111,11 +101,11 @@ function problems(graph: DependencyGraph, colour: boolean): string[] {
 }
 
 /** Renders the graph in the DOT language of Graphviz. */
-export function renderDot(graph: DependencyGraph): string {
+export function renderDot(graph: DependencyGraph, environment?: string): string {
   const quoted = (text: string) => JSON.stringify(text);
   const nodes = nodesOf(graph).map(
     ([name, health]) =>
-      `  ${quoted(name)} [label=${quoted(`${name}\n${stateText(health)}`)}, color=${dotColours[classOf(health)] ?? 'gray'}];`,
+      `  ${quoted(name)} [label=${quoted(`${name}\n${stateText(health)}${markBorrowed(health, environment)}`)}, color=${dotColours[classOf(health)] ?? 'gray'}];`,
   );
   const edges = graph.edges.map(({ from, to }) => `  ${quoted(from)} -> ${quoted(to)};`);
   return `${['digraph services {', '  rankdir=LR;', '  node [shape=box];', ...nodes, ...edges, '}'].join('\n')}\n`;
@@ -138,11 +128,12 @@ const dotColours: Readonly<Record<string, string>> = {
 };
 
 /** Renders the graph for Mermaid. Nodes have numbers as ids, because names such as `end` are keywords in Mermaid. */
-export function renderMermaid(graph: DependencyGraph): string {
+export function renderMermaid(graph: DependencyGraph, environment?: string): string {
   const nodes = nodesOf(graph);
   const ids = new Map(nodes.map(([name], i) => [name, `s${i}`]));
   const boxes = nodes.map(
-    ([name, health]) => `  ${ids.get(name)}["${name}<br/>${stateText(health)}"]:::${classOf(health)}`,
+    ([name, health]) =>
+      `  ${ids.get(name)}["${name}<br/>${stateText(health)}${markBorrowed(health, environment)}"]:::${classOf(health)}`,
   );
   const arrows = graph.edges.map(({ from, to }) => `  ${ids.get(from)} --> ${ids.get(to)}`);
   const classes = [

@@ -2,6 +2,7 @@ import { type ClusterEvent, disturbances } from '../../shared/model/causes/clust
 import { readReason } from '../../shared/model/causes/recorded-reasons.ts';
 import { commonDifferences } from '../../shared/model/differences.ts';
 import { drainedNodeOf } from '../../shared/model/drains/drained-node.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import { agentCheckId, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
 import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
@@ -40,6 +41,13 @@ const datacenterColumn: Column<Row> = {
   value: (row) => (isChange(row) && row.record.datacenter) || localDatacenter,
 };
 
+/** The drain of a node is one change for the instances of all environments. */
+const environmentColumn: Column<Row> = {
+  title: 'ENVIRONMENT',
+  value: (row) =>
+    (isChange(row) ? !drainedNodeOf(row.record) && row.record.metadata.environment : row.environment) || '-',
+};
+
 /** Renders changes and events in one table, the latest first. Both lists must have that order, too. */
 export function renderHistory(
   changes: readonly PastChange[],
@@ -52,7 +60,12 @@ export function renderHistory(
   if (rows.length === 0) return '';
   const usual = isWide ? wideColumns : columns;
   // The column `CHANGES` has free text, so it stays the last one.
-  const shown = changes.some(({ record }) => record.datacenter) ? usual.toSpliced(-1, 0, datacenterColumn) : usual;
+  const shown = usual.toSpliced(
+    -1,
+    0,
+    ...(changes.some(({ record }) => isPreview(record.metadata.environment)) ? [environmentColumn] : []),
+    ...(changes.some(({ record }) => record.datacenter) ? [datacenterColumn] : []),
+  );
   return `${renderTable(shown, rows, io.colour, isWide ? undefined : widthOf(io))}\n`;
 }
 

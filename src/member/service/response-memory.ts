@@ -21,8 +21,10 @@ const bytesPerDependency = 256;
 const bytesPerProblem = 512;
 const bytesPerDetailedProblem = 4_096;
 
-export function memoryOfGraph({ services, edges }: DependencyGraph): number {
-  return bytesPerDependency * (services.length + edges.length);
+export function memoryOfGraph({ services, edges, previews = [] }: DependencyGraph): number {
+  let entries = services.length + edges.length;
+  for (const preview of previews) for (const { dependencies } of preview.services) entries += 1 + dependencies.length;
+  return bytesPerDependency * entries;
 }
 
 export function memoryOfOverview({ problems: { length } }: Overview): number {

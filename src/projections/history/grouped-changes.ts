@@ -1,5 +1,6 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import { isNodeInstance, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
@@ -44,14 +45,17 @@ export function* groupingChanges(
   const rollouts = new Rollouts();
   const restarts = new RestartSteps();
   const nodeDrains = combines ? yield* findingNodeDrains(events) : undefined;
+  // A list with a preview shows the environment of each change, so its groups must not span several.
+  const showsEnvironments = combines && events.some((event) => isPreview(environmentOf(event)));
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
     const ofNode = nodeDrains?.size ? nodeDrains.get(drainKeyOf(event)) : undefined;
     const step = combines ? restarts.numberOf(event) : 0;
+    const place = showsEnvironments ? environmentOf(event) : '';
     const kind = ofNode
       ? String(ofNode.revision)
       : combines
-        ? `${kindOf(event)}${rollouts.numberOf(event)} ${step}`
+        ? `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${place}`
         : '';
     const { name, id } = event.instance.registration;
     const key = ofNode ? `${name}/${id}` : id;
@@ -96,9 +100,12 @@ function drainKeyOf(event: RegistryEvent): string {
   return JSON.stringify([node, instance.registration.datacenter, atMs, draining, actor, reasonOf(event)]);
 }
 
-/** A service in another region has rollouts and groups of its own. */
-function serviceKeyOf({ name, datacenter }: Registration): string {
-  return datacenter === undefined ? name : `${datacenter}/${name}`;
+const environmentOf = ({ instance }: RegistryEvent): string | undefined => instance.registration.metadata.environment;
+
+/** A service in another region, or in a preview, has rollouts and groups of its own. */
+function serviceKeyOf({ name, datacenter, metadata: { environment } }: Registration): string {
+  const key = datacenter === undefined ? name : `${datacenter}/${name}`;
+  return isPreview(environment) ? `${key}@${environment}` : key;
 }
 
 /**

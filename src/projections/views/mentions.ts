@@ -22,17 +22,19 @@ import {
   type Verdict,
   verdictsOutsidePreviews,
 } from '../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
+import { countingPreviews } from './previews.ts';
 import type { CallFinding } from './verdict/calls.ts';
 import { rosterIn } from './verdict/shortage.ts';
 
 const maxNotes = 10;
 
 type Lists = 'drained_instances' | 'minimum_notes' | 'service_notes' | 'vanished_services';
-type Fields = Lists | `${Lists}_total` | 'instances_lost';
+type Fields = Lists | `${Lists}_total` | 'instances_lost' | 'previews_total';
 
 /** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
 const severalFailures = 3;
@@ -116,18 +118,21 @@ export class Mentions {
     }
   }
 
-  *describing(nowMs: number): Sliced<Pick<Overview, Fields>> {
+  *describing(nowMs: number, catalog: ReadonlyCatalog): Sliced<Pick<Overview, Fields>> {
+    const previews = yield* countingPreviews(catalog);
+    const ofQuota = previews.note ? [previews.note] : [];
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
-    const notes = [...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items];
+    const notes = [...ofQuota, ...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items];
     const moves = this.#moves.items.slice(0, Math.max(0, maxNotes - notes.length));
     const service_notes = [...notes, ...(yield* describingEach(moves, this.#facts))]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
-    const service_notes_total = this.#notes.total + this.#clashes.total + this.#moves.total;
+    const service_notes_total = ofQuota.length + this.#notes.total + this.#clashes.total + this.#moves.total;
     const minimum_notes = this.#minimums.items.map(({ note }) => note);
     return {
       ...(this.#minimums.total > 0 && { minimum_notes, minimum_notes_total: this.#minimums.total }),
+      ...(previews.total > 0 && { previews_total: previews.total }),
       ...(this.#lost > 0 && { instances_lost: this.#lost }),
       ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
       ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),

@@ -7,6 +7,7 @@ import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
 import { keyOfNode } from '../../shared/model/compat.ts';
+import { isPreview } from '../../shared/model/environment-names.ts';
 import { unpackRegistration } from '../../shared/model/instance-header.ts';
 import type { Instance } from '../../shared/model/machine.ts';
 import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
@@ -136,7 +137,8 @@ function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<nu
   for (const leaseId of [...catalog.checked.withConsulKey(keyOfNode(node))]) {
     if (slice.isOver()) yield;
     const instance = catalog.byLease(leaseId);
-    if (!instance || isNodeInstance(instance.registration)) continue;
+    if (!instance || isNodeInstance(instance.registration) || isPreview(instance.registration.metadata.environment))
+      continue;
     const check = failingCheckOf(instance);
     if (!check || check.sinceMs <= instance.registeredAtMs || instance.maintenance?.draining) return null;
     sinceMs = Math.max(sinceMs ?? 0, check.sinceMs);
@@ -181,14 +183,15 @@ export function* findingDrainedNodes(
   return oldest.total > 0 ? { drained_nodes, drained_nodes_total: oldest.total } : {};
 }
 
-/** Counts, for each node, the services that have an unhealthy instance on it. */
+/** Counts, for each node, the services that have an unhealthy instance on it outside the previews. */
 function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const service of [...catalog.unhealthy]) {
     const nodes = new Set<string>();
     for (const instance of standsForNodes(service.name) ? [] : service.headers()) {
       if (slice.isOver()) yield;
-      const node = instance.status === 'unhealthy' ? nodeNameOf(unpackRegistration(instance.registration)) : undefined;
+      const isLost = instance.status === 'unhealthy' && !isPreview(instance.registration.metadata.environment);
+      const node = isLost ? nodeNameOf(unpackRegistration(instance.registration)) : undefined;
       if (node !== undefined) nodes.add(node);
     }
     for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);

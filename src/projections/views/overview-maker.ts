@@ -139,7 +139,7 @@ export function* makingOverview(
   const nodes = worstNodeProblems(yield* facts.hosts.listingNodeProblems());
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const silences = yield* facts.hosts.listingSilences();
-  const mentioned = yield* mentions.describing(now.wallMs);
+  const mentioned = yield* mentions.describing(now.wallMs, catalog);
   const notChecked = yield* findingNotCheckedServices(catalog);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
@@ -280,7 +280,9 @@ function lostOf(catalog: ReadonlyCatalog, service: string, lost: LostDependents)
 /** Returns some of the dependents of a service that has too many to list them all. */
 function* findingDependents(catalog: ReadonlyCatalog, service: string): Sliced<readonly string[]> {
   const { instances } = yield* catalog.selecting({ dependency: service }, maxDependentInstances, 0);
-  const names = new Set(instances.map(({ registration }) => registration.name));
+  const names = new Set(
+    instances.flatMap(({ registration: { name, metadata } }) => (isPreview(metadata.environment) ? [] : name)),
+  );
   names.delete(service);
   return [...names];
 }
@@ -288,7 +290,7 @@ function* findingDependents(catalog: ReadonlyCatalog, service: string): Sliced<r
 /** Returns the dependencies of a service. If it has no instance left, it returns those of its last instance. */
 function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: LocalEvents): readonly string[] {
   const listed = beyondPreviews(catalog.service(service));
-  if (listed) return listed.node().dependencies;
+  if (listed) return listed.nodeOutsidePreviews().dependencies;
   return lastEventOf(service, history)?.instance.registration.metadata.dependencies ?? [];
 }
 

@@ -131,6 +131,7 @@ const optionalLists = [
   'vanished_services',
   'cause_path',
   'steady',
+  'previews',
 ];
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */

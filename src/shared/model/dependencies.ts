@@ -1,5 +1,5 @@
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
-import type { Status } from './records.ts';
+import type { Environment, Status } from './records.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
@@ -14,7 +14,7 @@ export interface ServiceNode {
   readonly instances: number;
   readonly instances_up: number;
   readonly instances_unhealthy: number;
-  /** The sorted names of the services that any instance of this service depends on. */
+  /** The sorted names of the services that any of the counted instances depends on. */
   readonly dependencies: readonly string[];
   /** Whether the service is up. Members of earlier releases omit it. */
   readonly verdict?: Verdict | undefined;
@@ -32,8 +32,21 @@ export interface MissingService {
   readonly verdict?: Verdict | undefined;
 }
 
+/** A preview with the services that it runs itself. It borrows all other services from its base. */
+export interface Preview {
+  readonly environment: Environment;
+  readonly base: Environment;
+  /** When the oldest of its listed instances registered. */
+  readonly since: string;
+  /** The counts, the dependencies and the verdicts are those in this preview. */
+  readonly services: readonly ServiceNode[];
+  /** The dependencies that run neither in this preview nor outside the previews. */
+  readonly missing: readonly MissingService[];
+}
+
 /**
  * The graph shows which service depends on which. All lists are sorted by name, so all members return the same graph.
+ * The instances of previews count only in the field `previews`.
  */
 export interface DependencyGraph {
   readonly services: readonly ServiceNode[];
@@ -49,6 +62,8 @@ export interface DependencyGraph {
    * cycle are in the same list.
    */
   readonly startup_order: readonly (readonly string[])[];
+  /** The field is absent without previews, and members of earlier releases omit it. */
+  readonly previews?: readonly Preview[] | undefined;
 }
 
 /** A direct or indirect dependency or dependent of the service that a query asks about. */

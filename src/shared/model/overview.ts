@@ -172,6 +172,8 @@ export interface Overview {
   readonly instances_lost?: number | undefined;
   /** The field is absent if every serving instance has heartbeats or a check of its own. */
   readonly not_checked?: NotChecked | undefined;
+  /** The number of previews that have an instance. The field is absent without any. */
+  readonly previews_total?: number | undefined;
   /** The list has at most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
   /**

@@ -19,15 +19,16 @@ const endLength = 5;
 /** A link that selects a service in the graph. */
 export function ServiceLink({ name, service, outage, query, ...attributes }: ServiceLinkProps) {
   const { icon, state } = service ?? { icon: 'missing', state: 'missing' };
+  const remark = service?.isBorrowed ? ', borrowed' : '';
   const isAffected = outage?.affected.has(name);
   const isSelected = outage?.name === name;
   return (
     <a
-      class={`node ${icon} ${isSelected ? 'selected' : isAffected ? 'affected' : ''}`}
+      class={`node ${icon} ${remark && 'borrowed '}${isSelected ? 'selected' : isAffected ? 'affected' : ''}`}
       href={linkTo('graph', name, query)}
       draggable={false}
       data-name={name}
-      title={`${name}: ${state}`}
+      title={`${name}: ${state}${remark}`}
       aria-current={isSelected || undefined}
       {...attributes}
     >
@@ -36,9 +37,10 @@ export function ServiceLink({ name, service, outage, query, ...attributes }: Ser
         <span>{name.slice(0, -endLength)}</span>
         {name.slice(-endLength)}
       </span>
-      {(icon !== 'up' || isAffected) && (
+      {(icon !== 'up' || isAffected || remark) && (
         <span class="spoken">
           {icon !== 'up' && `, ${state}`}
+          {remark}
           {isAffected && `, breaks without ${outage?.name}`}
         </span>
       )}

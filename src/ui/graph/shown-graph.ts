@@ -1,6 +1,7 @@
 import { inOneGo } from '../../shared/base/slices.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../shared/model/dependencies.ts';
 import { GraphMaker } from '../../shared/model/dependency-graph.ts';
+import { isBorrowed } from '../../shared/model/environment-graph.ts';
 import type { Problem } from '../../shared/model/overview.ts';
 import type { WatchedRecord } from '../../shared/model/records.ts';
 import { type FailingCalls, failingCallsOf } from '../../shared/model/verdict.ts';
@@ -14,6 +15,8 @@ export interface GraphService {
   readonly state: string;
   /** This is true if the service has no instance in this region. */
   readonly isAbsent: boolean;
+  /** This is true if the graph is that of a preview, which reaches this service elsewhere. */
+  readonly isBorrowed: boolean;
   /** This is true if the verdict is an outage. */
   readonly isDown: boolean;
   /** What callers report. The diagram marks the lines on which calls fail. */
@@ -72,6 +75,7 @@ export function withMissing(graph: DependencyGraph, problems: readonly Broken[])
 export function servicesOf(
   { services, startup_order }: DependencyGraph,
   problems: readonly Problem[],
+  preview?: string,
 ): ReadonlyMap<string, GraphService> {
   const problemOf = new Map(problems.map((problem) => [problem.service, problem]));
   const steps = new Map(startup_order.flatMap((names, i) => names.map((name) => [name, i + 1] as const)));
@@ -84,6 +88,7 @@ export function servicesOf(
       // The count of serving instances would hide that they fail their callers.
       const counts =
         instances > 0 &&
+        !isBorrowed(verdict, preview) &&
         failingCount(service) === 0 &&
         shareText(service, instances + (problem?.instances_expired ?? 0));
       const isPlain = verdict.state === 'up' && !verdict.not_checked;
@@ -91,7 +96,15 @@ export function servicesOf(
       const isDown = problem !== undefined && isOutage(problem);
       return [
         name,
-        { icon, state, isAbsent: instances === 0, isDown, calls: failingCallsOf(verdict), step: steps.get(name) ?? 1 },
+        {
+          icon,
+          state,
+          isAbsent: instances === 0,
+          isBorrowed: isBorrowed(verdict, preview),
+          isDown,
+          calls: failingCallsOf(verdict),
+          step: steps.get(name) ?? 1,
+        },
       ];
     }),
   );

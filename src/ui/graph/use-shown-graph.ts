@@ -1,5 +1,7 @@
 import { useMemo } from 'preact/hooks';
+import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
+import { findingGraphWith, graphIn } from '../../shared/model/environment-graph.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
 import type { WatchedRecord } from '../../shared/model/records.ts';
 import { useView } from '../live/use-view.ts';
@@ -31,9 +33,11 @@ export function missingOf({ services }: Pick<DependencyGraph, 'services'>): read
  * Returns the dependency graph, extended by missing services and the dependencies that they had. All pages use this
  * graph, so that they agree on who needs a service.
  * @param gone the last instance of a removed service, which the graph includes even if no other service needs it
+ * @param service a service that the graph includes even if it runs only in previews
  */
-export function useShownGraph(gone?: WatchedRecord): DependencyGraph | null {
-  const { value: registered } = useView('dependencies', []);
+export function useShownGraph(gone?: WatchedRecord, service = ''): DependencyGraph | null {
+  const { value: whole } = useView('dependencies', []);
+  const registered = useMemo(() => whole && inOneGo(findingGraphWith(whole, service)), [whole, service]);
   const { value: overview } = useView('overview', []);
   const problems = overview?.problems;
   const broken = useMemo(() => problems && [...problems, ...(gone ? neededBy(gone) : [])], [problems, gone]);
@@ -44,4 +48,10 @@ export function useShownGraph(gone?: WatchedRecord): DependencyGraph | null {
     () => (registered && broken && known ? withMissing(registered, [...broken, ...lastNeeds(known, removals)]) : null),
     [known, removals],
   );
+}
+
+/** Returns the graph of a preview, with the services that it runs, borrows or lacks. */
+export function usePreviewGraph(preview: string): DependencyGraph | null {
+  const { value: whole } = useView('dependencies', []);
+  return useMemo(() => whole && withMissing(graphIn(whole, preview), []), [whole, preview]);
 }

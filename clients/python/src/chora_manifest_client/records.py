@@ -275,6 +275,8 @@ class _OptionalOfOverview(TypedDict, total=False):
     instances_lost: int
     #: The number of serving ``instances`` that nothing checks, at most 10 of their ``services``, and ``services_total``.
     not_checked: Dict[str, Any]
+    #: Number of previews that have an instance. Absent if there is none.
+    previews_total: int
 
 
 class Overview(_OptionalOfOverview):
@@ -478,7 +480,12 @@ class MissingService(Judged):
     required_by: List[str]
 
 
-class DependencyGraph(TypedDict):
+class _OptionalOfGraph(TypedDict, total=False):
+    #: The previews, which the other fields omit. Each has an ``environment``, a ``base``, ``since``, ``services`` and ``missing``.
+    previews: List[Dict[str, Any]]
+
+
+class DependencyGraph(_OptionalOfGraph):
     """Dependencies between services. All lists are sorted by name.
 
     ``cycles`` has one cycle for each group of services that depend on each other. ``startup_order`` has levels: the services

@@ -2,6 +2,7 @@ import { checkedEnvironment } from '../../../client/discovery/own-environment.ts
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import { roleOf } from '../../../shared/model/member-role.ts';
 import type { ServiceNote } from '../../../shared/model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
@@ -17,6 +18,7 @@ import {
   survey,
   viewsOf,
 } from '../../cluster/member-views.ts';
+import { readPreviewNotes } from '../../cluster/preview-notes.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -30,6 +32,7 @@ import {
   renderData,
   renderDuration,
   renderTable,
+  withLocalTimes,
 } from '../../terminal/output.ts';
 import { renderGap, renderOverview, troubleText } from '../../terminal/overview.ts';
 import { notesIn, problemsIn } from '../../terminal/verdicts.ts';
@@ -212,8 +215,16 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   const asked = status.leader === null ? undefined : shown;
   const findAll = async () => (await survey(views, flags, timeoutMs)).verified;
   const services = asked ? await currentServices(asked, findAll) : noServices;
-  const data = await renderData({ ...status, ...dataOf(services, environment) }, flags.output);
-  io.write(data ?? renderStatus(status, services, io.colour, environment));
+  const isOfPreview = asked && services.overview && environment && isPreview(environment);
+  const preview_notes = isOfPreview ? await readPreviewNotes(asked, environment).catch(warnOfPreview(io)) : undefined;
+  const data = await renderData(
+    { ...status, ...dataOf(services, environment), ...(preview_notes && { preview_notes }) },
+    flags.output,
+  );
+  const notes = preview_notes
+    ?.map(({ text }) => `${paint(printable(withLocalTimes(text)), 'red', io.colour)}\n`)
+    .join('');
+  io.write(data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour, environment));
   if (services.refusal) io.writeError(`note: this shows no problems and no services. ${printable(services.refusal)}\n`);
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.
@@ -221,6 +232,12 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
     if (warning !== null && warning !== reminderOf(status)) io.writeError(`warning: ${printable(warning)}\n`);
   }
   if (status.leader === null) throw noLeader(status, await findAll());
+}
+
+/** The rest of the status stays useful if the reads on a preview fail. */
+function warnOfPreview(io: CommandIo): (error: Error) => undefined {
+  return ({ message }) =>
+    void io.writeError(`warning: the failures of the preview are unknown. ${printable(message)}\n`);
 }
 
 /**

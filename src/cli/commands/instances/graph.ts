@@ -1,12 +1,13 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
+import { findOnlyPreview, graphIn } from '../../../shared/model/environment-graph.ts';
 import { nameQuestion } from '../../../shared/model/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
-import { graphIn, partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
+import { partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { type OutputFormat, renderData } from '../../terminal/output.ts';
+import { type OutputFormat, printable, renderData } from '../../terminal/output.ts';
 
 interface GraphFlags extends ConnectionFlags {
   readonly dependents?: boolean;
@@ -47,7 +48,10 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
     io.writeError(
       'warning: the graph shows all environments, because the member or gateway runs an earlier release. Upgrade it to use --environment.\n',
     );
-  const whole = graphIn(received, environment);
+  const preview = environment === undefined && name !== null ? findOnlyPreview(received, name)?.environment : undefined;
+  if (preview) io.writeError(`note: ${name} runs only in previews, so this is the graph of ${printable(preview)}.\n`);
+  const shown = environment ?? preview;
+  const whole = graphIn(received, shown);
   const direction = flags.dependents ? 'dependents' : 'dependencies';
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {
@@ -60,7 +64,7 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
   }
   const data = await renderData(graph, flags.output);
   if (data !== null) io.write(data);
-  else if (flags.output === 'dot') io.write(renderDot(graph));
-  else if (flags.output === 'mermaid') io.write(renderMermaid(graph));
-  else if (graph.services.length > 0 || name !== null) io.write(renderTree(graph, name, direction, io.colour));
+  else if (flags.output === 'dot') io.write(renderDot(graph, shown));
+  else if (flags.output === 'mermaid') io.write(renderMermaid(graph, shown));
+  else if (graph.services.length > 0 || name !== null) io.write(renderTree(graph, name, direction, io.colour, shown));
 }

@@ -1,8 +1,10 @@
 /** Finds the facts about the dependencies of a service. */
 
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { MetadataHeader } from '../../../shared/model/instance-header.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { append } from '../verdict/calls.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
@@ -10,6 +12,7 @@ import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import { beginningsOf, findingEndedOutage } from './changes.ts';
+import { fallsBack, findingPreviewLoss } from './preview-loss.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
@@ -27,14 +30,14 @@ export function* findingDependencyFacts(
   const outages: FoundFact[] = [];
   for (const name of names) {
     if (slice.isOver(longStep)) yield;
-    const [first] = scene.catalog.service(name)?.headers() ?? [];
-    for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
+    for (const each of listDependencies(scene.catalog.service(name), own?.environment))
+      if (names.size < maxDependencies) names.add(each);
     if (name === scene.service) continue;
     const whole = yield* verdicts.judgingOnce(name);
     const verdict = own?.environment ? verdictIn(whole, own.environment) : verdictFor(undefined, whole);
     const subject = { service: name, verdict, history: scene.history };
     const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
-    outages.push(...ended);
+    outages.push(...ended, ...(yield* findingLossInPreview(scene, name, verdict)));
     const words =
       troubleText(verdict, whole, direct.has(name)) ||
       (direct.has(name) && ended.length === 0 && describeDoubt(scene, name, verdict));
@@ -50,6 +53,24 @@ export function* findingDependencyFacts(
     }),
   );
   return [...states, ...outages.slice(0, maxReasons)];
+}
+
+/** Returns the dependencies of one instance of a service. The instances of a preview count only for callers in it. */
+function listDependencies(service: ListedService | undefined, caller: string | undefined): readonly string[] {
+  const isInPreview = isPreview(caller) && Boolean(service?.sizeIn(caller ?? ''));
+  for (const instance of service?.headers() ?? []) {
+    const { environment } = instance.registration.metadata;
+    if (isInPreview ? environment === caller : !isPreview(environment)) return dependenciesOf(instance);
+  }
+  return [];
+}
+
+function* findingLossInPreview({ history, verdict }: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {
+  if (!fallsBack(reached, verdict.environment)) return [];
+  const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached);
+  return loss
+    ? [{ ...loss, kind: 'dependency', subject: name, service: name, text: `Its dependency ${loss.text}` }]
+    : [];
 }
 
 function troubleText(verdict: Verdict, whole: Verdict, isDirect: boolean): string | null {

@@ -2,9 +2,11 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
 import type { Environment } from '../../../shared/model/records.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Copies } from '../../../state/registry/sources/copies.ts';
 import type { FailingLink } from '../facts/calls.ts';
 import type { CallTrail } from './call-trail.ts';
@@ -116,7 +118,7 @@ async function findFailedBefore(
   const examined = new Set(visited);
   // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
   // explains the trouble, those of a later rank need not be read.
-  const rankOf = ({ service, link }: Path) => (link ? 0 : catalog.service(service)?.counts.up ? 2 : 1);
+  const rankOf = ({ service, link }: Path) => (link ? 0 : countUp(catalog.service(service), environment) ? 2 : 1);
   while (level.length > 0) {
     const next: Path[] = [];
     let first: (FailedDependency & { readonly rank: number }) | undefined;
@@ -143,6 +145,13 @@ async function findFailedBefore(
     level = next;
   }
   return undefined;
+}
+
+/** The instances of a preview count only for a caller in that preview. */
+function countUp(service: ListedService | undefined, caller: Environment | undefined): number {
+  if (!service) return 0;
+  const isInPreview = caller !== undefined && isPreview(caller) && service.sizeIn(caller) > 0;
+  return (isInPreview ? service.countsIn(caller) : service.countsOutsidePreviews).up;
 }
 
 /** Returns the services that an instance declares, and those at which the calls of its service have failed. */

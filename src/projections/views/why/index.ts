@@ -21,6 +21,7 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
 import { findingEarlierFailures } from '../facts/instances.ts';
+import { fallsBack, findingPreviewLoss } from '../facts/preview-loss.ts';
 import { describingLosses } from '../facts/reasons.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { worstNodeProblems } from '../nodes.ts';
@@ -115,7 +116,10 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     budget: { left: budgets.service },
     expectations: state.clusterEvents().filter((each) => each.type === 'expected' && each.service === service),
   };
-  const explanation = await (inquiry.atMs === undefined ? explainPresent : explainPast)(means, inquiry);
+  const explanation =
+    inquiry.atMs === undefined
+      ? await addPreviewLoss(means, inquiry, await explainPresent(means, inquiry))
+      : await explainPast(means, inquiry);
   if (!isFuture) return explanation;
   const note = `${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
   return { ...explanation, summary: `${note} ${explanation.summary}` };
@@ -177,6 +181,29 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
     verdict,
     ...(facts.length > 0 && { current_facts: facts.map(toServiceFact) }),
   });
+}
+
+/** If a preview has lost its last instance, the explanation begins with that loss, and the report on its base follows. */
+async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Explanation): Promise<Explanation> {
+  const { service, verdict, current_facts = [], leaders } = ofBase;
+  const { environment } = inquiry;
+  if (!verdict || !fallsBack(verdict, environment)) return ofBase;
+  const { state, reader } = means;
+  const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgets.service } };
+  const investigation = await investigate({ catalog: state.catalog, reader }, own);
+  const { outage, past } = investigation;
+  const loss = await reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict));
+  if (!loss) return ofBase;
+  const account = outage && (await explainOutage(means, investigation, outage, [], undefined));
+  const { period: _, hasRootRelease: _release, suspects = [], ...found }: Account = account ?? ofBase;
+  return {
+    ...found,
+    service,
+    summary: [loss.text, ...(account ? suspects : []), ofBase.summary].join(' '),
+    verdict,
+    current_facts: [toServiceFact(loss), ...current_facts],
+    ...(leaders && { leaders }),
+  };
 }
 
 function searchOf({ state: { catalog, copies }, reader }: Means, trail: CallTrail | undefined): DependencySearch {

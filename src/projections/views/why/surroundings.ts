@@ -1,4 +1,5 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
 import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
@@ -55,13 +56,15 @@ export async function findSurroundings(
   const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
   const share = (part: number) => ({ left: budget.left * part });
   const from = event.revision;
+  const { environment } = loss.instance.registration.metadata;
   const before = await readFailures(sources, {
+    environment,
     from,
     direction: -1,
     limitMs: event.atMs - spreadMs,
     budget: share(0.2),
   });
-  const onward = { from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
+  const onward = { environment, from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
   const after = await readFailures(sources, { ...onward, budget: share(0.4) });
   const failures = before.failures.reverse().concat(after.failures);
   const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
@@ -105,8 +108,15 @@ function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonl
   return isFailureKind(loss.kind) ? [...(yield* findingFirstOfEach(failures, isTogether)).values()] : [];
 }
 
-/** @param isEnough ends the walk at the first failure that it accepts */
-async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure: Loss) => boolean = () => false) {
+/**
+ * @param environment that of the outage. The failures in a preview count only for an outage in the same preview.
+ * @param isEnough ends the walk at the first failure that it accepts
+ */
+async function readFailures(
+  { reader }: Sources,
+  { environment, ...walk }: Walk & { readonly environment: string | undefined },
+  isEnough: (failure: Loss) => boolean = () => false,
+) {
   const failures: Loss[] = [];
   const batches = reader.walk(walk);
   // A check that was failing before a restart of the registry fails again after it, which is no new failure.
@@ -117,6 +127,8 @@ async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure:
     read += step.value.events.length;
     const found = step.value.events.flatMap((event) => {
       const { instance, previous } = event;
+      const other = instance.registration.metadata.environment;
+      if (isPreview(other) && other !== environment) return [];
       if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
         failing.add(instance.leaseId);
       else if (failing.delete(instance.leaseId)) return [];

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { defaultWeight } from '../../../shared/model/maintenance.ts';
 import { cut, cutName, failingCheckOf, listOf, type ToolOutput } from './results.ts';
@@ -20,6 +21,7 @@ export function changeOf(change: PastChange): ToolOutput {
     service: record.name,
     node: cutName(drainedNodeOf(record)),
     ...(instances > 1 ? { instances } : { id: record.id, region: cutName(record.metadata.region) }),
+    environment: isPreview(record.metadata.environment) ? record.metadata.environment : undefined,
     status: record.status,
     version: cutName(record.version),
     previous_version: cutName(before?.version),

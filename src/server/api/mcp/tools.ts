@@ -3,7 +3,8 @@ import { z } from 'zod';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { secondsOf } from '../../../shared/consul/go-duration.ts';
 import { unlessBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { findingRelated } from '../../../shared/model/dependencies.ts';
+import { type DependencyGraph, findingRelated } from '../../../shared/model/dependencies.ts';
+import { findingGraphWith } from '../../../shared/model/environment-graph.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import { defaultCapabilityLimit } from '../../../shared/model/queries/queries.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
@@ -155,7 +156,7 @@ export const tools: readonly AgentTool[] = [
     'Lists the services that depend on a service, directly or through others, with their owners. They may fail if it stops.',
     { service },
     async (reader, { service: name }) => {
-      const { value: graph } = await reader.run(operations.dependencies, undefined);
+      const graph = await readGraphWith(reader, name);
       const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependents', true), reader);
       const own = graph.services.find((each) => each.name === name);
       if (!own && found.length === 0) throw await notRegistered(reader, name);
@@ -288,9 +289,14 @@ export async function readService(
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 
+async function readGraphWith(reader: McpReader, name: string): Promise<DependencyGraph> {
+  const { value } = await reader.run(operations.dependencies, undefined);
+  return processScheduler.inSlices(findingGraphWith(value, name), reader);
+}
+
 /** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
 async function readDependencies(reader: McpReader, name: string): Promise<ToolOutput> {
-  const { value: graph } = await reader.run(operations.dependencies, undefined);
+  const graph = await readGraphWith(reader, name);
   const related = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
   const own = graph.services.find((each) => each.name === name)?.verdict;
   const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));

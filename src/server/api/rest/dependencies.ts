@@ -1,5 +1,6 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
+import { findingGraphWith } from '../../../shared/model/environment-graph.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
 import { parseName } from '../../../shared/model/validation/validation.ts';
 import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
@@ -14,8 +15,9 @@ export const dependencyRoutes: readonly Route[] = [
   route(getDependencyGraph, async (request, reply) => {
     refuseOtherParameters(request, getDependencyGraph.query);
     const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
-    const { services, missing } = result.value;
-    return show(request, reply, result, ['graph', ...statesOf(services), ...statesOf(missing)], result.value);
+    const { services, missing, previews = [] } = result.value;
+    const lists = [services, missing, ...previews.flatMap((preview) => [preview.services, preview.missing])];
+    return show(request, reply, result, ['graph', ...lists.flatMap(statesOf)], result.value);
   }),
   route(getDependencies, (request, reply) => relations(request, reply, 'dependencies')),
   route(getDependents, (request, reply) => relations(request, reply, 'dependents')),
@@ -30,11 +32,12 @@ async function relations(
   refuseOtherParameters(request, getDependencies.query);
   const transitive = single(queryOf(request), 'transitive') ?? false;
   const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
-  const finding = findingRelated(result.value, name, direction, transitive);
+  const graph = await processScheduler.inSlices(findingGraphWith(result.value, name), request.call);
+  const finding = findingRelated(graph, name, direction, transitive);
   const found = await processScheduler.inSlices(finding, request.call);
-  const own = result.value.services.find((service) => service.name === name);
+  const own = graph.services.find((service) => service.name === name);
   if (!own && found.length === 0) throw notRegistered(reply, result, `No instance of service '${name}' is registered.`);
-  const { verdict } = own ?? result.value.missing.find((service) => service.name === name) ?? {};
+  const { verdict } = own ?? graph.missing.find((service) => service.name === name) ?? {};
   const body = { name, status: own?.status ?? 'missing', verdict, transitive, [direction]: found };
   const ready = direction === 'dependencies' ? { ready: found.every((each) => isReadyFor(verdict, each)) } : {};
   return show(request, reply, result, [direction, name, transitive, ...statesOf([body, ...found])], {

@@ -1,10 +1,11 @@
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import { Postings, type PostingsIndex } from './postings.ts';
 import type { Profile } from './profiles.ts';
 
 /** The limit of each posting list of dependents. A service with far more dependents only has them counted. */
 const maxKept = 200;
 
-/** The reverse dependency index: which other services depend on each service. It is updated with every change. */
+/** The reverse dependency index: which other services depend on each service. It omits the dependencies of previews. */
 export class Dependents {
   readonly #isListed: (service: string) => boolean;
   readonly #index: PostingsIndex;
@@ -45,6 +46,7 @@ export class Dependents {
 
   /** Adds a registration's service back to the lists of dependents that had kept only a count. */
   restore({ name, metadata }: Profile): void {
+    if (isPreview(metadata.environment)) return;
     for (const service of metadata.dependencies ?? []) if (service !== name) this.#of.get(service)?.restore(name);
   }
 

@@ -13,6 +13,7 @@ import type { PackedRegistration, Peers, Shareable } from './packed-registration
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row, RowReader } from './rows.ts';
+import { healthOf, makeNode, numbersOf, sizeOf } from './service-counts.ts';
 import { newestFirst } from './sorted-versions.ts';
 import type { StatusRun } from './status-runs.ts';
 import { ValueCounts } from './value-counts.ts';
@@ -66,6 +67,8 @@ export class ListedService implements Peers {
   readonly #profiles = new Map<string, ProfileUse>();
   #latest: ProfileUse | undefined;
   readonly #dependencies = new ValueCounts();
+  /** This counts the share of the previews in `#dependencies`. Most services never run in one, and save the memory. */
+  #previewDependencies: ValueCounts | undefined;
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
   readonly #owners = new ValueCounts();
@@ -296,12 +299,30 @@ export class ListedService implements Peers {
     const { metadata } = profile;
     this.#countValues(this.#interfaces, interfaceTypesOf(profile), change);
     if (minUpOf(metadata)) this.#minimums += change;
-    for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
-      this.#parts.dependents.change(service, this.name, change > 0);
-    }
+    this.#countDependencies(profile, change);
     if (metadata.owner !== undefined) this.#countValues(this.#owners, [metadata.owner], change);
     if (metadata.region !== undefined) this.#countValues(this.#regions, [metadata.region], change);
     if (metadata.tags) this.#countValues(this.#tags, metadata.tags, change);
+  }
+
+  /** A dependency of a preview counts towards the memory, but must not appear in the reports on other environments. */
+  #countDependencies({ metadata: { environment, dependencies = [] } }: Profile, change: 1 | -1): void {
+    if (isPreview(environment)) {
+      this.#previewDependencies ??= new ValueCounts();
+      this.#previewDependencies.change(dependencies, change);
+      this.#countValues(this.#dependencies, dependencies, change);
+      return;
+    }
+    for (const name of dependencies) {
+      const wasNeeded = this.#needs(name);
+      this.#countValues(this.#dependencies, [name], change);
+      if (this.#needs(name) !== wasNeeded) this.#parts.dependents.change(name, this.name, !wasNeeded);
+    }
+  }
+
+  /** Whether an instance outside the previews depends on a service. */
+  #needs(name: string): boolean {
+    return this.#dependencies.countOf(name) > (this.#previewDependencies?.countOf(name) ?? 0);
   }
 
   /** Calls `ValueCounts.change`, and updates the shared total of distinct values. */
@@ -368,20 +389,26 @@ export class ListedService implements Peers {
     this.#dependencies.some(maxDependencies);
   }
 
-  /** Returns the service's node of the dependency graph. It is the same object until its content changes. */
+  /** Returns the node that covers all instances of the service. It is the same object until its content changes. */
   node(): ServiceNode {
-    if (this.#node === null) {
-      const { up, unknown, unhealthy } = this.#counts;
-      this.#node = {
-        name: this.name,
-        status: this.status,
-        instances: up + unknown + unhealthy,
-        instances_up: up,
-        instances_unhealthy: unhealthy,
-        dependencies: this.#dependencies.some(maxDependencies),
-      };
-    }
+    this.#node ??= makeNode(this.name, this.#counts, this.#dependencies.some(maxDependencies));
     return this.#node;
+  }
+
+  /** Returns the service's node of the dependency graph, which omits the previews. */
+  nodeOutsidePreviews(): ServiceNode {
+    const whole = this.node();
+    if (this.sizeOutsidePreviews === this.size) return whole;
+    const dependencies = whole.dependencies.filter((name) => this.#needs(name));
+    return makeNode(this.name, this.countsOutsidePreviews, dependencies);
+  }
+
+  /** Returns the node that covers only the instances of one environment. */
+  nodeIn(environment: Environment): ServiceNode {
+    const dependencies = new ValueCounts();
+    for (const { metadata } of this.profiles())
+      if (metadata.environment === environment) dependencies.change(metadata.dependencies ?? [], 1);
+    return makeNode(this.name, this.countsIn(environment), dependencies.some(maxDependencies));
   }
 
   /** Returns the service's summary. It is the same object until its content changes. */
@@ -395,7 +422,7 @@ export class ListedService implements Peers {
         interfaces: this.#interfaces.some(maxValues),
         owners: this.#owners.some(maxValues),
         tags: this.#tags.some(maxValues),
-        dependencies: this.#dependencies.some(maxDependencies),
+        dependencies: (this.sizeOutsidePreviews > 0 ? this.nodeOutsidePreviews() : this.node()).dependencies,
         dependents,
         changed_at: this.#changedMs === null ? null : formatTimestamp(this.#changedMs),
       };
@@ -419,7 +446,8 @@ export class ListedService implements Peers {
       draining += drained(instance);
     }
     const numbers = numbersOf(counts, draining, newestFirst([...versions.keys()]), (each) => versions.get(each) ?? 0);
-    this.#part = { of: whole, environment, summary: { ...whole, ...numbers } };
+    const { dependencies } = isPreview(environment) ? this.nodeIn(environment as Environment) : whole;
+    this.#part = { of: whole, environment, summary: { ...whole, ...numbers, dependencies } };
     return this.#part.summary;
   }
 
@@ -456,30 +484,4 @@ null as unknown as keyof CatalogConditions satisfies
   | 'version'
   | 'metadata';
 
-function numbersOf(
-  counts: Readonly<Record<Status, number>>,
-  draining: number,
-  versions: readonly string[],
-  countOf: (version: string) => number,
-) {
-  const { up, unhealthy, unknown } = counts;
-  return {
-    status: healthOf(counts),
-    versions,
-    version_counts: Object.fromEntries(versions.map((version) => [version, countOf(version)])),
-    instances: up + unhealthy + unknown,
-    instances_up: up,
-    instances_unhealthy: unhealthy,
-    instances_unknown: unknown,
-    instances_draining: draining,
-  };
-}
-
-const sizeOf = ({ up, unknown, unhealthy }: Readonly<Record<Status, number>>): number => up + unknown + unhealthy;
-
 const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);
-
-function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Status {
-  if (up > 0) return 'up';
-  return unknown > 0 ? 'unknown' : 'unhealthy';
-}

@@ -1,6 +1,7 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
+import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { Diagram } from '../../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
@@ -15,7 +16,7 @@ import {
   servicesOf,
 } from '../../graph/shown-graph.ts';
 import { useLayout } from '../../graph/use-layout.ts';
-import { useShownGraph } from '../../graph/use-shown-graph.ts';
+import { usePreviewGraph, useShownGraph } from '../../graph/use-shown-graph.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
@@ -27,6 +28,7 @@ import { classOfName } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, route } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
+import { PreviewHeadline } from './preview-headline.tsx';
 import './graph.css';
 
 /**
@@ -49,23 +51,39 @@ const shownCycles = 5;
 /** A sentence lists about this many names, and counts the rest. */
 const maxNames = 8;
 
-const GraphPage: PageComponent = ({ subject, query }) => {
+const GraphPage: PageComponent = (props) => {
+  const { environment = '' } = props.query;
+  return isPreview(environment) ? <PreviewGraph {...props} preview={environment} /> : <WholeGraph {...props} />;
+};
+export default GraphPage;
+
+type PageProps = Pick<GraphProps, 'subject' | 'query'>;
+
+/** The problems of the overview are about the other environments, so the graph of a preview shows only its verdicts. */
+const noProblems: readonly Problem[] = [];
+
+function PreviewGraph(props: PageProps & { readonly preview: string }) {
+  const graph = usePreviewGraph(props.preview);
+  return graph ? <Graph {...props} graph={graph} problems={noProblems} /> : <Loading />;
+}
+
+function WholeGraph({ subject, query }: PageProps) {
   const graph = useShownGraph();
   const { value: overview } = useView('overview', []);
   if (!graph) return <Loading />;
   if (graph.services.length === 0) return <h1>No services are registered yet.</h1>;
   return <Graph graph={graph} problems={overview?.problems ?? []} subject={subject} query={query} />;
-};
-export default GraphPage;
+}
 
 interface GraphProps {
+  readonly preview?: string;
   readonly graph: DependencyGraph;
   readonly problems: readonly Problem[];
   readonly subject: string | null;
   readonly query: Readonly<Record<string, string>>;
 }
 
-function Graph({ graph, problems, subject, query }: GraphProps) {
+function Graph({ graph, problems, preview, subject, query }: GraphProps) {
   const [pointed, setPointed] = useState<string | null>(null);
   // The layout is frozen while the pointer is on a service. If the services moved, a click could open the wrong one.
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
@@ -74,7 +92,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
     if (name === null) onPointerLeave();
     else onPointerMove();
   };
-  const services = useMemo(() => servicesOf(graph, problems), [graph, problems]);
+  const services = useMemo(() => servicesOf(graph, problems, preview), [graph, problems, preview]);
   const names = useMemo(() => graph.startup_order.flat().sort(), [graph.startup_order]);
   const selected = subject !== null && services.has(subject) ? subject : null;
   const selectedOutage = useMemo(() => (selected ? outageOf(graph, selected) : null), [graph, selected]);
@@ -98,7 +116,11 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
   }, [subject]);
   return (
     <>
-      <Headline graph={graph} problems={problems} shown={services} />
+      {preview ? (
+        <PreviewHeadline preview={preview} shown={services} />
+      ) : (
+        <Headline graph={graph} problems={problems} shown={services} />
+      )}
       <div class="outage">
         <p class="links" aria-live="polite" ref={text}>
           {outage ? (
@@ -236,7 +258,9 @@ function Failed({ names }: { readonly names: readonly string[] }) {
  * choice between all services and only related services.
  */
 function linkToSelect(name: string): string {
-  return name ? linkTo('graph', name, route.value.query) : linkTo('graph');
+  return name
+    ? linkTo('graph', name, route.value.query)
+    : linkTo('graph', null, { environment: route.value.query.environment });
 }
 
 interface NamesProps {
@@ -377,10 +401,16 @@ function Tools({ names, subject, selected, shows }: ToolsProps) {
       <datalist id="graph-services">{options}</datalist>
       {selected && (
         <nav aria-label="Shown services">
-          <a href={linkTo('graph', selected, { show: 'all' })} aria-current={shows === 'all' || undefined}>
+          <a
+            href={linkTo('graph', selected, { ...route.value.query, show: 'all' })}
+            aria-current={shows === 'all' || undefined}
+          >
             All services
           </a>
-          <a href={linkTo('graph', selected, { show: 'related' })} aria-current={shows === 'related' || undefined}>
+          <a
+            href={linkTo('graph', selected, { ...route.value.query, show: 'related' })}
+            aria-current={shows === 'related' || undefined}
+          >
             Only related ones
           </a>
         </nav>

@@ -5,19 +5,21 @@ import { Icon } from '../../parts/icon.tsx';
 import { reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
-import { count } from '../../parts/words.ts';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
 /** Lists what raises no alarm but must be seen, such as a forgotten drain or a large loss. */
 export function Notes({ overview }: { readonly overview: Overview }) {
   const { drained_nodes = [], drained_instances = [], service_notes = [] } = overview;
   const { drained_nodes_total = 0, drained_instances_total = 0, service_notes_total = 0 } = overview;
+  const { not_checked, previews_total } = overview;
   const shown = drained_nodes.length + drained_instances.length + service_notes.length;
   const hidden = drained_nodes_total + drained_instances_total + service_notes_total - shown;
   // The facts of a service already have its drains.
   const told = new Set(overview.problems.flatMap(({ service, facts }) => (facts ? service : [])));
   const drains = drained_instances.filter(({ service }) => !told.has(service));
-  if (drained_nodes.length + drains.length + service_notes.length + hidden === 0 && !overview.not_checked) return null;
+  if (drained_nodes.length + drains.length + service_notes.length + hidden === 0 && !not_checked && !previews_total)
+    return null;
   return (
     <section>
       <div class="heading">
@@ -40,7 +42,13 @@ export function Notes({ overview }: { readonly overview: Overview }) {
             <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
           </li>
         ))}
-        {overview.not_checked && <NotCheckedNote found={overview.not_checked} />}
+        {not_checked && <NotCheckedNote found={not_checked} />}
+        {previews_total && (
+          <li>
+            <a href={linkTo('previews')}>{counted(previews_total, 'preview')}</a> {previews_total === 1 ? 'is' : 'are'}{' '}
+            running.
+          </li>
+        )}
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}
       </ul>
     </section>

@@ -86,7 +86,7 @@ function Service({ name, query }: ServiceProps) {
   const { value: overview } = useView('overview', []);
   const history = useView('history', [{ services: [name], grouped: true }]);
   const [last] = history.value?.changes ?? [];
-  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
+  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined, name);
   const consul = useConsulEntries(name, instances);
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
   const [action, setAction] = useState<Action | null>(null);

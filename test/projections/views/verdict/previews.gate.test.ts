@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { findingServiceStates } from '../../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
+import { graphIn } from '../../../../src/shared/model/environment-graph.ts';
 import { serves, verdictFor, withoutPreviews } from '../../../../src/shared/model/verdict.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { isLongRun } from '../../../long-run.ts';
@@ -12,12 +13,14 @@ const preview = 'pr-12-on-staging';
 const verdictOf = (world: World, service: string, environment?: string) =>
   inOneGo(findingVerdict(world.records, service, environment));
 
-/** Returns all that can raise an alarm. The dependents of a problem are a fact, which includes those in previews. */
+/** Returns all that can raise an alarm, and the graph. */
 function alarmsOf(world: World) {
+  const { overview, graph } = readsOf(world);
   const { problems, service_notes, vanished_services, minimum_notes, drained_instances, silences, instances_lost } =
-    readsOf(world).overview;
+    overview;
   return {
-    problems: problems.map(({ dependents: _names, dependents_total: _total, facts: _facts, ...problem }) => problem),
+    problems: problems.map(({ facts: _facts, ...problem }) => problem),
+    graphs: environments.map((environment) => graphIn(graph, environment)),
     notes: [service_notes, vanished_services, minimum_notes].map((notes) => notes?.map(({ service }) => service)),
     others: { drained_instances, silences, instances_lost },
     series: inOneGo(findingServiceStates(world.records)).services.toSorted((a, b) =>
@@ -82,9 +85,23 @@ test('a broken preview has a true verdict that ranks last, and its callers get t
   expect((await world.why('mail')).cause).toBeUndefined();
   world.lapse('mail/own', 'removed');
   expect(verdictOf(world, 'mail', preview)).toEqual({ ...verdictOf(world, 'mail'), environment: 'staging' });
-  expect((await world.why('mail', { environment: preview })).summary).toMatch(/^mail is up in staging\b/);
-  for (const environment of [undefined, preview] as const)
-    expect((await world.why('mail', { environment })).cause).toBeUndefined();
+  expect(await world.why('mail', { environment: preview })).toMatchObject({
+    cause: 'heartbeats',
+    summary: expect.stringMatching(/^mail lost its last instance in pr-12-on-staging .* mail is up in staging\b/),
+  });
+  expect((await world.why('mail')).cause).toBeUndefined();
+});
+
+test.each([undefined, 'staging'] as const)('an outage in %s names no loss of a preview', async (environment) => {
+  const world = new World();
+  world.start('mail/a', environment && { environment });
+  world.start('other/own', { environment: preview });
+  world.start('shop/own', { environment: preview, dependencies: ['mail'] });
+  world.wait(100);
+  for (const instance of ['other/own', 'mail/a', 'shop/own']) world.crash(instance);
+  const explanation = await world.why('mail');
+  expect(explanation).toMatchObject({ cause: 'crash', affected: [] });
+  expect(JSON.stringify(explanation)).not.toMatch(/other|shop/);
 });
 
 test('a preview does not change how the verdict on instances without an environment is named', () => {

@@ -1,9 +1,9 @@
 /** The schemas of the dependencies between services. */
 
 import { z } from 'zod';
-import type { DependencyGraph, RelatedService } from '../../../../../shared/model/dependencies.ts';
-import { serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
-import { count, fieldsOf } from '../fields.ts';
+import type { DependencyGraph, Preview, RelatedService } from '../../../../../shared/model/dependencies.ts';
+import { longEnvironmentName, serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
+import { count, fieldsOf, timestamp } from '../fields.ts';
 import { verdict } from '../verdict-schema.ts';
 import { dependencies, health, name } from './common-fields.ts';
 
@@ -17,13 +17,23 @@ const related = fieldsOf<RelatedService>()({
 
 const relation = { name, status: health, verdict, transitive: z.boolean() };
 
+const node = z.object({ ...counted, dependencies, verdict }).describe('One service.');
+
+const missing = z.array(z.object({ name, required_by: z.array(serviceName), verdict }));
+
+const preview = fieldsOf<Preview>()({
+  environment: longEnvironmentName,
+  base: longEnvironmentName,
+  since: timestamp.describe('When the oldest of its listed instances registered.'),
+  services: z.array(node).describe('The services that it runs itself, with their dependencies and verdicts there.'),
+  missing: missing.describe('Its dependencies that run neither in this preview nor outside the previews.'),
+}).describe('One preview.');
+
 export const dependencySchemas = {
   DependencyGraph: fieldsOf<DependencyGraph>()({
-    services: z.array(z.object({ ...counted, dependencies, verdict }).describe('One service.')),
+    services: z.array(node),
     edges: z.array(z.object({ from: serviceName, to: serviceName })),
-    missing: z
-      .array(z.object({ name, required_by: z.array(serviceName), verdict }))
-      .describe('Dependencies without an instance. At most 10000.'),
+    missing: missing.describe('Dependencies without an instance. At most 10000.'),
     cycles: z
       .array(dependencies)
       .describe('Circular dependencies: one cycle for each group of services that depend on each other.'),
@@ -32,6 +42,10 @@ export const dependencySchemas = {
       .describe(
         'Services in levels. Start all services of a level together, after all previous levels. Services in a cycle share a level.',
       ),
+    previews: z
+      .array(preview)
+      .optional()
+      .describe('The previews, which the other fields omit. Absent if there is none.'),
   }),
   Dependencies: z.object({
     ...relation,

@@ -215,6 +215,7 @@ export const overview = fieldsOf<Overview>()({
   })
     .optional()
     .describe('Serving instances that have neither heartbeats nor a check of their own. Absent if there is none.'),
+  previews_total: count.optional().describe('Number of previews that have an instance. Absent if there is none.'),
   minimum_notes: z
     .array(serviceNote)
     .optional()

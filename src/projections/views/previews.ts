@@ -1,0 +1,105 @@
+/** Lists the previews with their own services, and warns before they fill the quota of further environments. */
+
+import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { type MissingService, maxMissing, type Preview, type ServiceNode } from '../../shared/model/dependencies.ts';
+import { baseOf, isPreview } from '../../shared/model/environment-names.ts';
+import { maxFurtherEnvironments } from '../../shared/model/environment-refusals.ts';
+import type { ServiceNote } from '../../shared/model/overview.ts';
+import type { Environment } from '../../shared/model/records.ts';
+import { type Verdict, verdictIn } from '../../shared/model/verdict.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { append } from './verdict/calls.ts';
+import { type Records, Verdicts } from './verdict/index.ts';
+import { beyondPreviews } from './verdict/needs.ts';
+import { counted } from './why/sentences.ts';
+
+/** The overview warns when a service runs in this many further environments. */
+const crowdedEnvironments = 0.8 * maxFurtherEnvironments;
+
+/** Returns the previews that have an instance, sorted by name. */
+export function* listingPreviews(records: Records): Sliced<Preview[]> {
+  const { catalog } = records;
+  const verdicts = new Verdicts(records);
+  const nodes = new Map<Environment, ServiceNode[]>();
+  const oldestMs = new Map<Environment, number>();
+  for (const service of servicesWithPreviews(catalog)) {
+    const verdict = yield* verdicts.judging(service.name);
+    for (const { registration, registeredAtMs } of service.headers()) {
+      if (slice.isOver()) yield;
+      const { environment } = registration.metadata;
+      if (environment && isPreview(environment))
+        oldestMs.set(environment, Math.min(registeredAtMs, oldestMs.get(environment) ?? registeredAtMs));
+    }
+    for (const environment of service.environments.filter(isPreview)) {
+      append(nodes, environment, { ...service.nodeIn(environment), verdict: verdictIn(verdict, environment) });
+      if (slice.isOver(service.size)) yield;
+    }
+  }
+  const previews: Preview[] = [];
+  const budget = { left: maxMissing };
+  for (const environment of [...nodes.keys()].sort()) {
+    const services = (nodes.get(environment) ?? []).sort((one, other) => (one.name < other.name ? -1 : 1));
+    previews.push({
+      environment,
+      base: baseOf(environment) ?? environment,
+      since: formatTimestamp(oldestMs.get(environment) ?? records.nowMs),
+      services,
+      missing: yield* findingMissing(catalog, verdicts, { environment, services }, budget),
+    });
+  }
+  return previews;
+}
+
+/** Finds the dependencies that run neither in the preview nor outside the previews. */
+function* findingMissing(
+  catalog: ReadonlyCatalog,
+  verdicts: Verdicts,
+  { environment, services }: Pick<Preview, 'environment' | 'services'>,
+  budget: { left: number },
+): Sliced<MissingService[]> {
+  const requiredBy = new Map<string, string[]>();
+  for (const { name, dependencies } of services) {
+    if (slice.isOver(1 + dependencies.length)) yield;
+    for (const dependency of dependencies) {
+      const listed = catalog.service(dependency);
+      if (beyondPreviews(listed) || listed?.sizeIn(environment)) continue;
+      if (requiredBy.has(dependency) || budget.left-- > 0) append(requiredBy, dependency, name);
+    }
+  }
+  const missing: MissingService[] = [];
+  for (const name of [...requiredBy.keys()].sort()) {
+    if (slice.isOver()) yield;
+    const reached = verdictIn(yield* verdicts.judgingOnce(name), environment);
+    // What a preview lacks raises no alarm, so no verdict calls the service missing by itself.
+    const verdict: Verdict = reached.state === 'stopped' ? { ...reached, state: 'missing', environment } : reached;
+    missing.push({ name, required_by: requiredBy.get(name) ?? [], verdict });
+  }
+  return missing;
+}
+
+/** Counts the previews for the overview, and returns a note if a service is close to the quota of further environments. */
+export function* countingPreviews(catalog: ReadonlyCatalog): Sliced<{ total: number; note: ServiceNote | undefined }> {
+  const names = new Set<string>();
+  const crowded: { name: string; used: number }[] = [];
+  for (const service of servicesWithPreviews(catalog)) {
+    const { name, furtherEnvironments: used } = service;
+    for (const environment of service.environments) if (isPreview(environment)) names.add(environment);
+    if (used >= crowdedEnvironments) crowded.push({ name, used });
+    if (slice.isOver(used)) yield;
+  }
+  const [fullest] = crowded.sort((one, other) => other.used - one.used || (one.name < other.name ? -1 : 1));
+  if (!fullest) return { total: names.size, note: undefined };
+  const others =
+    crowded.length > 1 ? ` The limit is also near for ${counted(crowded.length - 1, 'other service')}.` : '';
+  const text =
+    `${fullest.name} runs in ${fullest.used} of at most ${maxFurtherEnvironments} previews and separate environments, ` +
+    `and at that limit it cannot register in a new one.${others} Run "chora-manifest previews" to find forgotten previews.`;
+  return { total: names.size, note: { service: fullest.name, text } };
+}
+
+function* servicesWithPreviews(catalog: ReadonlyCatalog): Iterable<ListedService> {
+  if (!catalog.hasFurtherEnvironments) return;
+  for (const service of catalog.allServices()) if (service.sizeOutsidePreviews < service.size) yield service;
+}

@@ -1,0 +1,47 @@
+/** Turns the numbers of instances in each status into the fields that reads show for a service. */
+
+import type { ServiceNode } from '../../../shared/model/dependencies.ts';
+import type { Status } from '../../../shared/model/records.ts';
+
+export function makeNode(
+  name: string,
+  counts: Readonly<Record<Status, number>>,
+  dependencies: readonly string[],
+): ServiceNode {
+  const { up, unhealthy } = counts;
+  return {
+    name,
+    status: healthOf(counts),
+    instances: sizeOf(counts),
+    instances_up: up,
+    instances_unhealthy: unhealthy,
+    dependencies,
+  };
+}
+
+export function numbersOf(
+  counts: Readonly<Record<Status, number>>,
+  draining: number,
+  versions: readonly string[],
+  countOf: (version: string) => number,
+) {
+  const { up, unhealthy, unknown } = counts;
+  return {
+    status: healthOf(counts),
+    versions,
+    version_counts: Object.fromEntries(versions.map((version) => [version, countOf(version)])),
+    instances: up + unhealthy + unknown,
+    instances_up: up,
+    instances_unhealthy: unhealthy,
+    instances_unknown: unknown,
+    instances_draining: draining,
+  };
+}
+
+export const sizeOf = ({ up, unknown, unhealthy }: Readonly<Record<Status, number>>): number =>
+  up + unknown + unhealthy;
+
+export function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Status {
+  if (up > 0) return 'up';
+  return unknown > 0 ? 'unknown' : 'unhealthy';
+}

@@ -1,0 +1,25 @@
+import { baseOf } from '../../../shared/model/environment-names.ts';
+import type { GraphService } from '../../graph/shown-graph.ts';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { count, counted } from '../../parts/words.ts';
+import { linkTo } from '../../route.ts';
+
+interface PreviewHeadlineProps {
+  readonly preview: string;
+  readonly shown: ReadonlyMap<string, GraphService>;
+}
+
+/** Says what the graph of a preview shows, and explains the mark of its borrowed services. */
+export function PreviewHeadline({ preview, shown }: PreviewHeadlineProps) {
+  const all = [...shown.values()];
+  const own = all.filter(({ isBorrowed, isAbsent }) => !isBorrowed && !isAbsent).length;
+  const borrowed = all.filter(({ isBorrowed }) => isBorrowed).length;
+  return (
+    <PageTitle showsAge headline={`${preview} runs ${counted(own, 'service')}, and borrows ${count(borrowed)}.`}>
+      Its base is {baseOf(preview)}. The names of <i class="soft">borrowed services</i> are in grey italics.{' '}
+      <a class="action" href={linkTo('previews')}>
+        All previews
+      </a>
+    </PageTitle>
+  );
+}

@@ -1,0 +1,144 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { ManifestClient as GrpcClient } from '../../../../src/client/grpc/index.ts';
+import { ManifestClient } from '../../../../src/client/index.ts';
+import type { Environment } from '../../../../src/shared/model/records.ts';
+import { startTestRegistry } from '../../../../src/testing/index.ts';
+import { call } from '../../../harness/rest.ts';
+import { connectAgent } from '../../../server/api/mcp/agent.ts';
+import { useVirtualTime } from '../../../virtual-time.ts';
+import { run } from '../../command-line.ts';
+
+useVirtualTime();
+
+const preview = 'pr-12-on-staging';
+
+/** In staging, `web` needs `billing`, which needs `db`. */
+async function startStaging() {
+  const registry = await startTestRegistry();
+  const client = new ManifestClient(registry.url);
+  onTestFinished(() => {
+    client.close();
+    return registry.close();
+  });
+  const start = (name: string, environment: Environment, dependencies: readonly string[] = []) =>
+    client.register({
+      name,
+      id: `${name}-${environment}`,
+      version: '1.0.0',
+      interfaces: { TCP: '10.0.0.1:80' },
+      metadata: { environment, dependencies },
+    });
+  const stop = (name: string, environment: Environment, code: number) =>
+    call(registry.url, 'DELETE', `/v1/services/${name}/${name}-${environment}?reason=exit+code+${code}`);
+  const print = async (line: string) => (await run([...line.split(' '), '--url', registry.url])).out;
+  await start('db', 'staging');
+  await start('billing', 'staging', ['db']);
+  await start('web', 'staging', ['billing']);
+  return { registry, client, start, stop, print };
+}
+
+test('a registry without previews shows no trace of them', async () => {
+  const { client, start, print } = await startStaging();
+  await start('web', 'production');
+  await start('web', 'staging-qa');
+  expect(await print('previews')).toBe('');
+  expect(await print('previews --json')).toBe('[]\n');
+  const reports = [await client.dependencies(), await client.overview(), await print('history'), await print('status')];
+  expect(JSON.stringify(reports)).not.toMatch(/preview|ENVIRONMENT|borrowed/);
+});
+
+test('previews lists each preview with its base, its own services and its age, the oldest first', async () => {
+  const { registry, client, start, print } = await startStaging();
+  await start('web', preview, ['billing']);
+  await registry.advance(5_000);
+  await start('billing', preview);
+  await start('web', 'ann-on-staging-qa');
+  const rows = (await print('previews')).trim().split('\n');
+  expect(rows).toEqual([
+    expect.stringMatching(/^PREVIEW +BASE +AGE +OWN SERVICES$/),
+    expect.stringMatching(/^pr-12-on-staging +staging +\S.* billing, web$/),
+    expect.stringMatching(/^ann-on-staging-qa +staging-qa +\S.* web$/),
+  ]);
+  const [oldest] = await client.getInstances('web', { environment: preview });
+  expect(JSON.parse(await print('previews --json'))[0].since).toBe(oldest?.registered_at);
+  const grpc = new GrpcClient(registry.grpcAddress);
+  onTestFinished(() => grpc.close());
+  expect((await grpc.dependencies()).previews).toEqual((await client.dependencies()).previews);
+  expect((await grpc.overview()).previews_total).toBe(2);
+});
+
+test('the graph of a preview has its own dependencies and marks what it borrows, and no other graph changes', async () => {
+  const { start, print } = await startStaging();
+  const readOthers = () => Promise.all([print('graph'), print('graph --environment staging --json')]);
+  const before = await readOthers();
+  await start('billing', preview, ['db', 'fraud', 'tax']);
+  await start('fraud', preview, ['db']);
+  expect(await readOthers()).toEqual(before);
+  expect(await print(`graph web --environment ${preview}`)).toBe(`web up (borrowed from staging)
+└── billing up
+    ├── db up (borrowed from staging)
+    ├── fraud up
+    │   └── db up (borrowed from staging)
+    └── tax missing
+
+missing: tax, required by billing
+`);
+  for (const format of ['dot', 'mermaid'])
+    expect(await print(`graph --environment ${preview} -o ${format}`)).toContain('up (borrowed from staging)');
+});
+
+test('a service that runs only in a preview keeps its dependencies in every read', async () => {
+  const { registry, start, print } = await startStaging();
+  await start('fraud', preview, ['db']);
+  expect(await print('graph fraud')).toBe('fraud up\n└── db up (borrowed from staging)\n');
+  expect((await call(registry.url, 'GET', '/v1/services/fraud/dependencies')).body).toMatchObject({
+    dependencies: [{ name: 'db' }],
+    ready: true,
+  });
+  const { ask } = await connectAgent(`${registry.url}/mcp`);
+  const result = await ask('get_service', { service: 'fraud', include_environment: preview });
+  expect(result.dependency_status).toEqual({ db: 'up' });
+});
+
+test('why and status of a preview first say that its instance crashed, and that its callers reach the base', async () => {
+  const { client, start, stop, print } = await startStaging();
+  await start('web', preview, ['billing']);
+  await start('billing', preview);
+  await stop('billing', preview, 7);
+  const loss =
+    /^billing lost its last instance in pr-12-on-staging at [^.]+: instance billing-pr-12-on-staging crashed with exit code 7\. Its callers in that preview now reach staging\./;
+  expect(await client.why('billing', { environment: preview })).toMatchObject({
+    summary: expect.stringMatching(loss),
+    cause: 'crash',
+    verdict: { state: 'up', environment: 'staging' },
+  });
+  expect(await print(`status --environment ${preview}`)).toMatch(loss);
+  expect((await client.why('web', { environment: preview })).summary).toContain('Its dependency billing lost its last');
+  for (const line of ['why billing', 'why billing --environment staging', 'status', 'status --environment staging'])
+    expect(await print(line), line).not.toMatch(/crash|pr-12/);
+
+  await start('billing', preview);
+  expect(await print(`status --environment ${preview}`)).not.toContain('crash');
+  await stop('billing', preview, 0);
+  expect((await client.why('billing', { environment: preview })).summary).toMatch(/^billing is up in staging/);
+  expect(await print(`status --environment ${preview}`)).not.toContain('crash');
+});
+
+test('the history shows the environments beside a preview, and no line groups several', async () => {
+  const { registry, start, print } = await startStaging();
+  const others = ['production', 'pr-13-on-staging', preview] as const;
+  for (const environment of others) await start('db', environment);
+  const [titles = '', ...rows] = (await print('history db')).trim().split('\n');
+  const shown = rows.map((row) => row.slice(titles.indexOf('ENVIRONMENT')).split(' ')[0]);
+  expect(shown).toEqual([...others.toReversed(), 'staging']);
+  const { ask } = await connectAgent(`${registry.url}/mcp`);
+  expect((await ask('list_changes', { service: 'db' })).changes[0]).toMatchObject({ environment: preview });
+});
+
+test('status warns when a service has used four fifths of its further environments', async () => {
+  const { start, print } = await startStaging();
+  await Promise.all(Array.from({ length: 79 }, (_, at) => start('web', `pr-${at}-on-staging`)));
+  expect(await print('status')).not.toContain('previews');
+  await start('web', 'staging-qa');
+  expect(await print('status')).toContain('web runs in 80 of at most 100 previews and separate environments');
+});
