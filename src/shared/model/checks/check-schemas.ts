@@ -178,7 +178,8 @@ function parseUrl(
   const interfaceType = rule.interface;
   const base = interfaces[interfaceType] ?? '';
   const [given, relativeTo] = target?.startsWith('/') ? [target, base] : [target || base];
-  const url = URL.canParse(given, relativeTo) ? new URL(given, relativeTo) : null;
+  // In Node.js 20, `URL.canParse` rejects a host such as `bücher.test` once the JIT compiler has optimized its caller.
+  const url = URL.parse(given, relativeTo);
   if (url?.username || url?.password) {
     throw wrong('target', 'contains a user or password, which every reader could see. Send credentials in headers');
   }
