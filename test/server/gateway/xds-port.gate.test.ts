@@ -9,6 +9,7 @@ import type { ApiOptions } from '../../../src/server/api/api-options.ts';
 import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 import { serveXdsPort } from '../../../src/server/gateway/xds/xds-port.ts';
 import { run } from '../../cli/command-line.ts';
+import { RawXdsStream } from '../api/xds/xds-client.ts';
 import { destroySession } from '../http2/destroy-session.ts';
 
 const path = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
@@ -115,6 +116,16 @@ test.each(['kill', 'freeze'] as const)(
     expect(members.map(({ streams }) => streams)).toEqual([1, 1]);
   },
 );
+
+test("advises ADS in the error for Envoy's own stream of endpoints", async () => {
+  const session = connectHttp2(`http://127.0.0.1:${(await startGateway([await startMember()])).port}`);
+  onTestFinished(() => destroySession(session));
+  const headers = { ':path': '/envoy.service.endpoint.v3.EndpointDiscoveryService/StreamEndpoints' };
+  expect(await new RawXdsStream(session, {}, headers).end()).toMatchObject({
+    code: status.UNIMPLEMENTED,
+    message: expect.stringContaining('(ADS)'),
+  });
+});
 
 test('skips members that are down, and reports it if all are down', async () => {
   const [down, up] = [await startMember(), await startMember()];

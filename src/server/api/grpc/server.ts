@@ -22,6 +22,7 @@ import { reflectionServices } from './reflection.ts';
 import { clusterMethods, registryMethods } from './services.ts';
 import { sourceMethods } from './sources-service.ts';
 import { decodeMapsSparsely } from './sparse-maps.ts';
+import { adviseAds } from './xds-advice.ts';
 import { xdsMethods, xdsPackage } from './xds-service.ts';
 
 decodeMapsSparsely(schema);
@@ -70,6 +71,7 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
     reflectionServices().flatMap(([service, methods]) => methodsOf(pipeline, service, methods, bytesOfName)),
   );
   server.addOnDemand(xdsPackage, () => xdsMethods(pipeline));
+  adviseAds(server);
   const connections = new GrpcConnections((socket) => server.accept(socket), pipeline);
 
   return {

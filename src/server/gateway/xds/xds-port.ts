@@ -2,6 +2,7 @@ import type { ApiOptions } from '../../api/api-options.ts';
 import { methodsOf } from '../../api/grpc/calls.ts';
 import { GrpcConnections } from '../../api/grpc/listeners.ts';
 import { GrpcServer } from '../../api/grpc/protocol/grpc-server.ts';
+import { adviseAds } from '../../api/grpc/xds-advice.ts';
 import { operations } from '../../api/operations.ts';
 import { Pipeline } from '../../api/pipeline.ts';
 import { forwardStream } from './forward-stream.ts';
@@ -53,6 +54,7 @@ export async function serveXdsPort(options: XdsPortOptions, api: ApiOptions): Pr
     'xds.',
   );
   const server = new GrpcServer(pipeline.budget.held, methods);
+  adviseAds(server);
   const connections = new GrpcConnections((socket) => server.accept(socket), pipeline);
   const close = async (): Promise<void> => {
     pipeline.close();

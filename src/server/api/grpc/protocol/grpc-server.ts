@@ -50,6 +50,7 @@ export class GrpcServer {
   readonly #memory: HeldMemory;
   readonly #methods: Map<string, Method>;
   readonly #onDemand = new Map<string, () => Methods>();
+  readonly #advice = new Map<string, string>();
   readonly #connections = new Set<ClientConnection>();
   readonly #sentAway = new SentAway();
   readonly #aliveTimer = setInterval(() => this.#checkAlive(), aliveCheckMs).unref();
@@ -69,6 +70,11 @@ export class GrpcServer {
     this.#onDemand.set(packageName, make);
   }
 
+  /** Adds a sentence to the error for all unknown methods of a package, and of the packages below it. */
+  addAdvice(packageName: string, advice: string): void {
+    this.#advice.set(packageName, advice);
+  }
+
   /** Finds a method, and creates it first if its package is loaded on demand. Returns an error status if that fails. */
   #methodAt(path: string): Method | CallStatus {
     for (const [packageName, make] of this.#onDemand) {
@@ -83,7 +89,9 @@ export class GrpcServer {
     }
     // The path is shortened: with HPACK, a few bytes can refer to a long path, and repeating it in each response would
     // fill the memory.
-    const details = `The server does not implement the method ${path.slice(0, maxPathCharacters)}`;
+    const problem = `The server does not implement the method ${path.slice(0, maxPathCharacters)}`;
+    const advice = [...this.#advice].find(([packageName]) => path.startsWith(`/${packageName}.`))?.[1];
+    const details = advice === undefined ? problem : `${problem}. ${advice}`;
     return this.#methods.get(path) ?? { code: grpcStatus.UNIMPLEMENTED, details };
   }
 
