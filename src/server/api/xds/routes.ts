@@ -38,8 +38,8 @@ export class Routes {
   /** The routes whose service may have changed since it was read. */
   readonly #stale = new Set<XdsRoute>();
   #isUnsent = false;
-  /** The version stands for the names, so that the next member can tell whether the client has all of its routes. */
-  #version = '';
+  /** The version begins with this mark, so that the next member can tell whether the client has all of its routes. */
+  #markOfNames = '';
   /** This callback is set while the client keeps the routes of its previous stream. */
   #cancelReview: (() => void) | undefined;
 
@@ -68,8 +68,8 @@ export class Routes {
     }
     this.readAgain();
     this.#isUnsent = names.size > 0 || wantsAll;
-    this.#version = markOf([...names].sort().join(' '));
-    if (resumedVersion === this.#version && names.size > 0) this.#keepRoutes();
+    this.#markOfNames = markOf([...names].sort().join(' '));
+    if (resumedVersion?.split('-')[0] === this.#markOfNames && names.size > 0) this.#keepRoutes();
   }
 
   /**
@@ -107,7 +107,15 @@ export class Routes {
     // If the client has changed its names meanwhile, the new routes are still unread, and the next call returns them.
     if (!this.#isUnsent || routes !== this.#all) return null;
     this.#isUnsent = false;
-    return { version: this.#version, routes };
+    return { version: this.#versionOf(routes), routes };
+  }
+
+  /** The protocol requires another version for other content, so the settings of the routes add a second mark. */
+  #versionOf(routes: readonly XdsRoute[]): string {
+    const settings = routes.flatMap(({ text, policy: { retries = 0, timeoutMs = 0 } }) =>
+      retries + timeoutMs > 0 ? `${text} ${retries} ${timeoutMs}` : [],
+    );
+    return settings.length > 0 ? `${this.#markOfNames}-${markOf(settings.sort().join(' '))}` : this.#markOfNames;
   }
 
   async #read({ text, name }: XdsRoute): Promise<CallPolicy> {

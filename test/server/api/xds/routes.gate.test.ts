@@ -82,18 +82,33 @@ test('all listeners are sent again when a policy changes, and only then', async 
   expect((await nextListeners(stream)).routes).toMatchObject({ billing: route(null, [1, 0]) });
 });
 
-test('a client that keeps its endpoints after a loss of data also keeps its routes', async () => {
-  const { xds, add, clock } = await newRegistry();
-  const { version } = await xds.open().ask('listener', ['billing']).next();
-  const stream = xds.open().ask('listener', ['billing'], { version_info: version });
-  stream.ask('assignment', ['billing'], { version_info: '1000' }).ask('cluster', ['billing']);
-  expect((await stream.next()).type).toBe('cluster');
-  await clock.advance(13_000);
-  await add(1, { grpc_retries: 1 });
-  expect((await stream.next()).type).toBe('assignment');
-  await clock.advance(reviewRoutesMs);
-  expect((await stream.next()).routes).toMatchObject({ billing: route(1, null) });
+test('listeners with other settings have another version, and equal listeners have the same version', async () => {
+  const { xds, add } = await newRegistry();
+  const versions: string[] = [];
+  for (const metadata of [{}, { grpc_retries: 1 }, { grpc_retries: 2 }, { grpc_timeout_ms: 2 }, { grpc_retries: 1 }]) {
+    await add(1, metadata);
+    versions.push((await xds.open().ask('listener', ['billing']).next()).version);
+  }
+  expect(versions.map((version) => versions.indexOf(version))).toEqual([0, 1, 2, 3, 1]);
 });
+
+test.each([{}, { grpc_retries: 3 }])(
+  'a client that keeps its endpoints after a loss of data also keeps its routes with %j',
+  async (before) => {
+    const lost = await newRegistry();
+    await lost.add(1, before);
+    const { version } = await lost.xds.open().ask('listener', ['billing']).next();
+    const { xds, add, clock } = await newRegistry();
+    const stream = xds.open().ask('listener', ['billing'], { version_info: version });
+    stream.ask('assignment', ['billing'], { version_info: '1000' }).ask('cluster', ['billing']);
+    expect((await stream.next()).type).toBe('cluster');
+    await clock.advance(13_000);
+    await add(1, { grpc_retries: 1 });
+    expect((await stream.next()).type).toBe('assignment');
+    await clock.advance(reviewRoutesMs);
+    expect((await stream.next()).routes).toMatchObject({ billing: route(1, null) });
+  },
+);
 
 test.each([5, -1, 1.5, '', '2s', true, [1], {}])(
   'the value %j gets a warning, and counts as missing',
