@@ -22,7 +22,7 @@ export const apiMutations: readonly Mutation[] = [
     problem: null,
     title: 'A changed cluster of Envoy is not sent its endpoints again',
     file: 'src/server/api/xds/stream.ts',
-    search: 'if (nonce === this.#lastAnswered) this.#assignments.sendAgain();',
+    search: 'this.#assignments.sendAgain();',
     replacement: '',
     caughtBy: [{ test: 'test/server/api/xds/envoy.gate.test.ts', named: 'repeats an acknowledgement' }],
   },

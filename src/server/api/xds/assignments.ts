@@ -8,6 +8,7 @@ import { hasLeaderLabel, selectorOfName } from '../../../shared/model/selector/s
 import type { Following } from '../../../shared/model/xds/following.ts';
 import type { ApiMetrics } from '../metrics/api-metrics.ts';
 import { findingCandidates, grouping, type XdsCandidate } from './groups.ts';
+import { Isolation } from './isolation.ts';
 import type { XdsMessages } from './messages.ts';
 import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
 import { markOf, parseVersion, versionText } from './versions.ts';
@@ -69,6 +70,13 @@ export interface AssignmentOptions {
   invalidName(text: string): void;
 }
 
+/** The content of one response. */
+export interface Batch {
+  readonly version: string;
+  readonly names: readonly string[];
+  readonly parts: readonly Uint8Array[];
+}
+
 /** How often a stream checks whether the member can name the leaders of services again. */
 const retryLeadersMs = 1_000;
 
@@ -85,6 +93,7 @@ export class Assignments {
   readonly #remoteOnly = new Map<string, string>();
   /** The names of leaders that the member cannot resolve yet. */
   readonly #postponed = new Set<Wanted>();
+  readonly #isolation = new Isolation();
   #cancelRetry: (() => void) | undefined;
   #revision = 0;
   #isSettling = false;
@@ -156,6 +165,7 @@ export class Assignments {
       this.#postponed.delete(wanted);
       this.#kept.delete(text);
       this.#remoteOnly.delete(text);
+      this.#isolation.forget(text);
     }
     for (const text of names) {
       const wanted = before.get(text) ?? this.#add(text);
@@ -165,6 +175,7 @@ export class Assignments {
       if (ofService) ofService.push(wanted);
       else this.#byService.set(wanted.name.service, [wanted]);
     }
+    this.#putIsolatedLast();
     this.#isResuming = false;
     this.#options.following.follow(new Set(this.#byService.keys()));
   }
@@ -176,13 +187,40 @@ export class Assignments {
     return wanted;
   }
 
-  /** Makes all assignments due, including those that the client already has. */
-  sendAgain(): void {
-    for (const wanted of this.#wanted.values()) {
+  /** Makes assignments due even if they have not changed. By default, it does so for all names. */
+  sendAgain(names: Iterable<string> = this.#wanted.keys()): void {
+    for (const name of names) {
+      const wanted = this.#wanted.get(name);
+      if (!wanted) continue;
       wanted.sentDigest = undefined;
       this.#due.add(wanted);
     }
-    this.#options.wake();
+    this.#putIsolatedLast();
+  }
+
+  /** After a rejection, Envoy uses all its new and changed clusters at once, even those that still wait for endpoints. */
+  #putIsolatedLast(): void {
+    for (const name of this.#isolation.names) {
+      const wanted = this.#wanted.get(name);
+      if (wanted && this.#due.delete(wanted)) this.#due.add(wanted);
+    }
+  }
+
+  noteResponse(nonce: number, { names }: Batch): void {
+    this.#isolation.noteResponse(nonce, names);
+    // The client can have dropped a name while `take` was reading.
+    for (const name of names) if (!this.#wanted.has(name)) this.#isolation.forget(name);
+  }
+
+  noteAcceptance(nonce: number): void {
+    this.#isolation.accept(nonce);
+  }
+
+  /** Returns the name of the rejected assignment, if it is known. */
+  noteRejection(nonce: number): string | undefined {
+    const { dropped, cause } = this.#isolation.reject(nonce);
+    if (dropped.length > 0) this.sendAgain(dropped);
+    return cause;
   }
 
   changed(service: string): void {
@@ -191,32 +229,41 @@ export class Assignments {
   }
 
   /** Returns the next assignments that differ from what the client has, in their current state. There may be none. */
-  async take(): Promise<{ readonly version: string; readonly parts: readonly Uint8Array[] }> {
+  async take(): Promise<Batch> {
+    const names: string[] = [];
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for (const [position, wanted] of [...this.#due].entries()) {
       if (bytes >= responseBytes) break;
       if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
-      if (!this.#due.delete(wanted)) continue;
-      const isPostponed = this.#postpones(wanted);
-      // A client that waits for a new name has no endpoints to lose, so it gets an empty assignment for now.
-      if (isPostponed && (wanted.isResumed || !this.#options.awaitsEachName)) continue;
-      const { part, digest, confirmedBy, isRemoteOnly } = await this.#read(
-        wanted.text,
-        isPostponed ? null : wanted.name,
-      );
-      const isConfirmed = confirmedBy === 'local' || (confirmedBy === 'copy' && this.#expectsOnlyCopies(wanted));
-      const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
-      if (digest === wanted.sentDigest || staysKept) continue;
-      this.#kept.delete(wanted.text);
-      if (isRemoteOnly) this.#remoteOnly.set(wanted.text, markOf(wanted.text));
-      else this.#remoteOnly.delete(wanted.text);
-      wanted.sentDigest = digest;
+      const isIsolated = this.#isolation.names.has(wanted.text);
+      if (isIsolated && parts.length > 0) break;
+      const part = this.#due.delete(wanted) && (await this.#takeIfChanged(wanted));
+      if (!part) continue;
+      names.push(wanted.text);
       parts.push(part);
       bytes += part.length;
+      if (isIsolated) break;
     }
     const remoteOnly = this.#remoteOnly.values();
-    return { version: versionText({ revision: this.#revision, isKeeping: this.#kept.size > 0, remoteOnly }), parts };
+    const version = versionText({ revision: this.#revision, isKeeping: this.#kept.size > 0, remoteOnly });
+    return { version, names, parts };
+  }
+
+  /** Returns the assignment and counts it as sent, or returns `null` if the client keeps the assignment that it has. */
+  async #takeIfChanged(wanted: Wanted): Promise<Uint8Array | null> {
+    const isPostponed = this.#postpones(wanted);
+    // A client that waits for a new name has no endpoints to lose, so it gets an empty assignment for now.
+    if (isPostponed && (wanted.isResumed || !this.#options.awaitsEachName)) return null;
+    const { part, digest, confirmedBy, isRemoteOnly } = await this.#read(wanted.text, isPostponed ? null : wanted.name);
+    const isConfirmed = confirmedBy === 'local' || (confirmedBy === 'copy' && this.#expectsOnlyCopies(wanted));
+    const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
+    if (digest === wanted.sentDigest || staysKept) return null;
+    this.#kept.delete(wanted.text);
+    if (isRemoteOnly) this.#remoteOnly.set(wanted.text, markOf(wanted.text));
+    else this.#remoteOnly.delete(wanted.text);
+    wanted.sentDigest = digest;
+    return part;
   }
 
   /**

@@ -28,6 +28,7 @@ import { operations } from '../operations.ts';
 import { unlessStuck } from '../stopping.ts';
 import { Assignments } from './assignments.ts';
 import { type DiscoveryRequest, resourceTypes, type XdsMessages } from './messages.ts';
+import { Nonces } from './nonces.ts';
 import { peerOf, shownText, type XdsPeer } from './peer.ts';
 import type { ReportKind, XdsProblemLog } from './reports.ts';
 import { Routes } from './routes.ts';
@@ -139,11 +140,7 @@ class XdsStream {
   readonly #subscribed = new Map<XdsResourceType, Subscribed>();
   /** Clusters never change, so they are due only when the client changes their names. */
   #areClustersDue = false;
-  /** The nonce of the last response of each type that the client has rejected. */
-  readonly #lastRejected = new Map<XdsResourceType, number>();
-  #nonce = 0;
-  /** The nonce in the client's last request for assignments. */
-  #lastAnswered: number | null = null;
+  readonly #nonces = new Nonces();
   #isReceiving = true;
   #failure: { readonly error: unknown } | null = null;
   /** This callback is set while the loop in `serve` waits. */
@@ -231,7 +228,13 @@ class XdsStream {
   }
 
   get #hasDue(): boolean {
-    return this.#areClustersDue || this.#routes.hasDue || this.#assignments.hasDue;
+    return this.#isDue('listener') || this.#isDue('cluster') || this.#isDue('assignment');
+  }
+
+  #isDue(type: XdsResourceType): boolean {
+    if (this.#nonces.isPaused(type)) return false;
+    if (type === 'cluster') return this.#areClustersDue;
+    return type === 'listener' ? this.#routes.hasDue : this.#assignments.hasDue;
   }
 
   #woken(): Promise<void> {
@@ -267,19 +270,28 @@ class XdsStream {
     this.#wake();
   }
 
-  /** A request with unchanged names only accepts or rejects a response. Responding to it would cause an endless loop. */
   async #handle(request: DiscoveryRequest): Promise<void> {
     const type = typesByUrl.get(request.type_url);
     // No resource refers to another type, so only a configuration of Envoy can ask for one.
     if (!type) return this.#report('otherType', { type: this.#shown(request.type_url) });
-    if (request.error_detail) this.#noteRejection(type, Number(request.response_nonce), request.error_detail.message);
+    const nonce = Number(request.response_nonce);
+    const isRepeated = this.#nonces.noteAnswer(type, nonce);
+    if (request.error_detail) this.#noteRejection(type, nonce, request.error_detail.message);
+    else if (type === 'assignment') this.#assignments.noteAcceptance(nonce);
     if (request.resource_names.length > maxNames) throw this.#tooManyNames(request.resource_names.length);
-    if (type === 'assignment' && this.#peer.isEnvoy) this.#serveWarmingClusters(Number(request.response_nonce));
+    if (isRepeated && type === 'assignment' && this.#peer.isEnvoy) this.#serveWarmingClusters();
+    await this.#subscribe(type, request);
+    if (this.#isDue(type)) this.#wake();
+  }
+
+  /** A request with unchanged names only accepts or rejects a response. Responding to it would cause an endless loop. */
+  async #subscribe(type: XdsResourceType, request: DiscoveryRequest): Promise<void> {
     const before = this.#subscribed.get(type);
     const names = new Set(request.resource_names);
     const wantsAll = type !== 'assignment' && (names.delete(wildcard) || (!before && names.size === 0));
     if (before?.names.size === names.size && [...names].every((name) => before.names.has(name))) return;
     if (wantsAll) this.#report('wildcard', { type });
+    this.#nonces.pauseIfStale(type);
 
     before?.release();
     const bytes = request.resource_names.reduce((sum, name) => sum + bytesPerName[type] + 4 * name.length, 0);
@@ -290,7 +302,6 @@ class XdsStream {
       this.#routes.readAgain();
     } else if (type === 'listener') this.#routes.want(names, wantsAll, before ? undefined : request.version_info);
     else this.#areClustersDue = names.size > 0 || wantsAll;
-    this.#wake();
   }
 
   /**
@@ -298,17 +309,16 @@ class XdsStream {
    * changed cluster waits for its assignment even if Envoy already has that name, and the request does not say which
    * cluster waits. Envoy answers the repeated assignments with a new nonce, so there is no loop.
    */
-  #serveWarmingClusters(nonce: number): void {
-    if (nonce === this.#lastAnswered) this.#assignments.sendAgain();
-    this.#lastAnswered = nonce;
+  #serveWarmingClusters(): void {
+    this.#nonces.pauseIfStale('assignment');
+    this.#assignments.sendAgain();
   }
 
-  /** Node's client repeats its error in later requests, so each response counts as rejected only once. */
   #noteRejection(type: XdsResourceType, nonce: number, reason: string): void {
-    if (Object.is(this.#lastRejected.get(type), nonce)) return;
-    this.#lastRejected.set(type, nonce);
+    if (!this.#nonces.noteRejection(type, nonce)) return;
+    const cause = type === 'assignment' ? this.#assignments.noteRejection(nonce) : undefined;
     this.#shared.metrics?.xds.rejected(type);
-    this.#report('rejection', { type, reason: this.#shown(reason) });
+    this.#report('rejection', { type, resource: cause && this.#shown(cause), reason: this.#shown(reason) });
   }
 
   #tooManyNames(names: number): RegistryError {
@@ -328,20 +338,23 @@ class XdsStream {
   async #sendNext(): Promise<void> {
     // Each type gets its turn, so that a service that keeps changing cannot hold back the later types.
     const { messages } = this.#shared;
-    const listeners = this.#routes.hasDue ? await this.#routes.take() : null;
+    const listeners = this.#isDue('listener') ? await this.#routes.take() : null;
     if (listeners) {
       const { version, routes } = listeners;
       await this.#sendAll('listener', version, routes, ({ text, policy }) => messages.listener(text, policy));
     }
-    if (this.#areClustersDue) {
+    if (this.#isDue('cluster')) {
       this.#areClustersDue = false;
       await this.#sendAll('cluster', '1', this.#subscribed.get('cluster')?.names ?? [], (name) =>
         messages.cluster(name),
       );
     }
-    if (this.#failure || !this.#assignments.hasDue) return;
-    const { version, parts } = await this.#assignments.take();
-    if (parts.length > 0) await this.#send('assignment', version, parts);
+    if (this.#failure || !this.#isDue('assignment')) return;
+    const batch = await this.#assignments.take();
+    if (batch.parts.length === 0) return;
+    const nonce = this.#nonces.issue('assignment');
+    this.#assignments.noteResponse(nonce, batch);
+    await this.#send('assignment', batch.version, nonce, batch.parts);
   }
 
   /** A response of these types must have all names, because a client deletes the resources that are missing. */
@@ -352,15 +365,15 @@ class XdsStream {
     encode: (resource: T) => Uint8Array,
   ): Promise<void> {
     const part = await processScheduler.inSlices(encodingAll(resources, encode), this.#transport.call);
-    await this.#send(type, version, [part]);
+    await this.#send(type, version, this.#nonces.issue(type), [part]);
   }
 
-  async #send(type: XdsResourceType, version: string, parts: readonly Uint8Array[]): Promise<void> {
+  async #send(type: XdsResourceType, version: string, nonce: number, parts: readonly Uint8Array[]): Promise<void> {
     if (this.#failure) return;
     const { call } = this.#transport;
     // The signal follows a change of the token's rights only after a moment.
     call.requireValidToken();
-    const unread = this.#transport.send([this.#shared.messages.head(type, version, String(++this.#nonce)), ...parts]);
+    const unread = this.#transport.send([this.#shared.messages.head(type, version, String(nonce)), ...parts]);
     this.#shared.metrics?.xds.sent(type);
     if (!unread) return;
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);

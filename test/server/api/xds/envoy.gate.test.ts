@@ -96,12 +96,12 @@ test.each([
   expect(await stream.end()).toMatchObject({ code: status.OK, responses: repeats });
 });
 
-test('Envoy gets all names again when it adds one, and nothing for its acknowledgements and rejections', async () => {
+test('Envoy gets all names again when it adds one, and nothing for its acknowledgements', async () => {
   const stream = (await serve()).open(envoyNode).ask('assignment', ['a']);
   const first = { response_nonce: (await stream.next()).nonce };
   const second = await stream.ask('assignment', ['a'], first).ask('assignment', ['a', 'b'], first).next();
   expect(Object.keys(second.resources)).toEqual(['a', 'b']);
-  stream.ask('assignment', ['a', 'b'], { response_nonce: second.nonce, error_detail: { message: 'no' } }).stream.end();
+  stream.ask('assignment', ['a', 'b'], { response_nonce: second.nonce }).stream.end();
   expect(await stream.end()).toMatchObject({ code: status.OK, responses: 0 });
 });
 
@@ -110,6 +110,17 @@ test('a request for routes is logged with advice, and the stream serves the othe
   const type_url = 'type.googleapis.com/envoy.config.route.v3.RouteConfiguration';
   await xds.open(envoyNode).ask('listener', ['routes'], { type_url }).ask('assignment', ['a']).next();
   expect(xds.logged).toMatchObject([{ type: type_url, msg: expect.stringContaining('from its bootstrap') }]);
+});
+
+test.each([
+  'endpoint.v3.EndpointDiscoveryService/StreamEndpoints',
+  'discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources',
+])('the error for %s advises ADS', async (method) => {
+  const stream = (await serve()).open(envoyNode, { ':path': `/envoy.service.${method}` });
+  expect(await stream.end()).toMatchObject({
+    code: status.UNIMPLEMENTED,
+    message: expect.stringMatching(/does not implement the method .*\(ADS\).*eds_config: \{ ads: \{\} \}/),
+  });
 });
 
 test('an Envoy without a token is told where the token belongs', async () => {

@@ -40,6 +40,38 @@ test.each(['listener', 'cluster'] as const)('a %s response has all names, and an
   expect(await stream.end()).toMatchObject({ code: status.OK, responses: 0 });
 });
 
+test.each(['listener', 'cluster', 'assignment'] as const)(
+  'a request for a %s with a stale nonce gets its response only after the newest nonce is answered',
+  async (type) => {
+    const stream = (await serve()).open().ask(type, ['a']);
+    const stale = { response_nonce: (await stream.next()).nonce };
+    const newest = { response_nonce: (await stream.ask(type, ['a', 'b'], stale).next()).nonce };
+    // The client drops a name and asks for it again, so it no longer has that resource.
+    stream.ask(type, ['b'], stale).ask(type, ['a', 'b'], stale);
+    // Two round trips for another type show that the member has handled these requests, and has sent nothing.
+    const other = type === 'cluster' ? 'listener' : 'cluster';
+    for (const name of ['x', 'y']) expect((await stream.ask(other, [name]).next()).type).toBe(other);
+    const response = await stream.ask(type, ['a', 'b'], newest).next();
+    expect(response).toMatchObject({ type, resources: { a: [] } });
+  },
+);
+
+test('a late acknowledgement delays no change, and a service that keeps changing delays no new name', async () => {
+  const stream = (await serve()).open().ask('assignment', ['restless']);
+  let previous = await stream.next();
+  for (const port of [1, 2, 3]) {
+    await add('restless', port);
+    const next = await stream.next();
+    stream.ask('assignment', ['restless'], { response_nonce: previous.nonce });
+    if (port === 3) stream.ask('assignment', ['restless', 'new'], { response_nonce: previous.nonce });
+    previous = next;
+  }
+  await stream.ask('cluster', ['x']).next();
+  await add('restless', 4);
+  stream.ask('assignment', ['restless', 'new'], { response_nonce: previous.nonce });
+  expect(await stream.nextPorts()).toMatchObject({ new: [] });
+});
+
 test('an assignment is sent when its content changes, and when the client asks for it again', async () => {
   await add('one', 1);
   const stream = (await serve()).open().ask('assignment', ['one']);
