@@ -176,7 +176,7 @@ export class Listings {
   }
 
   /** Returns the catalogs of the regions in a scope. The local catalog comes first. */
-  #catalogsOf(scope: ListingScope): readonly ReadonlyCatalog[] {
+  catalogsOf(scope: ListingScope): readonly ReadonlyCatalog[] {
     const { catalog, copies } = this.#context.state;
     const datacenter = datacenterIn(scope);
     if (datacenter === undefined) return [catalog];
@@ -242,7 +242,7 @@ export class Listings {
   /** Builds a response in slices. The first slice fixes the instances, so later changes do not affect the response. */
   *#making<T>(scope: ListingScope, view: ListingView<T>, ofCaller: Visibility | undefined): Sliced<T> {
     const { catalog, position } = this.#context.state;
-    const catalogs = this.#catalogsOf(scope);
+    const catalogs = this.catalogsOf(scope);
     const visibility = this.#visibilityOf(scope, view, ofCaller);
     const hasFurther = catalogs.some(({ hasFurtherEnvironments }) => hasFurtherEnvironments);
     const hiding = visibility && hidesAny(visibility, hasFurther) ? visibility : undefined;
@@ -263,8 +263,7 @@ export class Listings {
   #waitsThroughStatus(scope: ListingScope): boolean {
     if (scope.of !== 'service') return ignoresStatus(scope);
     if (!scope.hidesStatus || scope.datacenter === nearestDatacenter) return false;
-    const listedAs = (name = ''): ListedService[] =>
-      this.#catalogsOf(scope).flatMap((each) => each.service(name) ?? []);
+    const listedAs = (name = ''): ListedService[] => this.catalogsOf(scope).flatMap((each) => each.service(name) ?? []);
     const own = listedAs(scope.name);
     return !(own.length > 0 ? own : listedAs(scope.standIn)).some(({ hasCandidates }) => hasCandidates);
   }
@@ -275,7 +274,7 @@ export class Listings {
       scope.of === 'service'
         ? (each.service(scope.name)?.size ?? 0) + (each.service(scope.distinctName ?? '')?.size ?? 0)
         : each.size;
-    return this.#catalogsOf(scope).reduce((sum, each) => sum + sizeIn(each), 0);
+    return this.catalogsOf(scope).reduce((sum, each) => sum + sizeIn(each), 0);
   }
 
   /** See `CompatService.region`. */

@@ -81,7 +81,7 @@ export class LocalReads {
   readonly refusals = new RefusalRecord();
   readonly callReports = new CallReportStore((name, id) => this.#context.state.catalog.headerOf(name, id));
   protected readonly listings: Listings;
-  protected readonly subscribers: XdsSubscribers;
+  readonly subscribers: XdsSubscribers;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;

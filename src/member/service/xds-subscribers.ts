@@ -1,7 +1,12 @@
+import { mayLookUp, type ReadLimit, seesShared } from '../../shared/model/access/read-limits.ts';
+import type { XdsOmission } from '../../shared/model/advice/xds-omissions.ts';
+import type { Environment } from '../../shared/model/records.ts';
 import { allDatacenters } from '../../shared/model/regions/datacenters.ts';
 import type { ServedOptions, Watcher } from '../../shared/model/service.ts';
 import type { Following, Subscriber } from '../../shared/model/xds/following.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { type SharedOmission, XdsOmissions } from '../status/xds-omissions.ts';
 import type { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import type { Watch } from './watch.ts';
@@ -17,6 +22,7 @@ interface Subscription {
  * streams share.
  */
 export class XdsSubscribers {
+  readonly omissions: XdsOmissions;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #hub: WatchHub;
@@ -24,6 +30,7 @@ export class XdsSubscribers {
   readonly #subscriptions = new Map<string, Subscription>();
 
   constructor(context: MemberContext, readiness: Readiness, hub: WatchHub, listings: Listings) {
+    this.omissions = new XdsOmissions(() => context.nowMs());
     this.#context = context;
     this.#readiness = readiness;
     this.#hub = hub;
@@ -35,9 +42,11 @@ export class XdsSubscribers {
     const options: ServedOptions = { ...given, consistency: 'stale' };
     await this.#readiness.ready(options);
     const { client, signal, keep } = options;
+    const limit = options.visibility?.limit;
     const { clock } = this.#context.facilities;
     let followed: ReadonlySet<string> = new Set();
     let isOpen = true;
+    const omitted = new Map<string, SharedOmission>();
     const follow = (services: ReadonlySet<string>) => {
       if (!isOpen) return;
       const before = followed;
@@ -52,6 +61,7 @@ export class XdsSubscribers {
     const close = () => {
       follow(new Set());
       isOpen = false;
+      for (const name of omitted.keys()) this.#setOmission(omitted, name, null);
       this.#remove(own);
     };
     if (signal?.aborted) close();
@@ -61,10 +71,41 @@ export class XdsSubscribers {
       follow,
       position: () => this.#context.state.position,
       read: (name, datacenter, view) => this.#listings.read({ of: 'service', name, datacenter }, view, options),
+      findHidden: (name, datacenter, environments) =>
+        limit ? this.#findHidden(limit, name, datacenter, environments) : null,
+      setOmission: (name, omission) => isOpen && this.#setOmission(omitted, name, omission),
       mayNameLeader: (name) => this.#readiness.mayNameLeader(name),
       catchUp: () => this.#readiness.catchUp(options),
       keep: (bytes) => keep?.(bytes) ?? (() => {}),
     };
+  }
+
+  /** This method reads only counts, so that its duration does not show the size of a hidden service. */
+  #findHidden(
+    limit: ReadLimit,
+    name: string,
+    datacenter: string | undefined,
+    environments: readonly string[],
+  ): ReturnType<Following['findHidden']> {
+    const catalogs = this.#listings.catalogsOf({ of: 'service', name, datacenter });
+    const listed = catalogs.flatMap((catalog) => catalog.service(name) ?? []);
+    if (!mayLookUp(limit, name)) return listed.some(({ counts }) => counts.up > 0) ? 'service' : null;
+    const isUpAndHidden = (service: ListedService) => (environment: Environment) =>
+      environments.includes(environment) &&
+      service.countsIn(environment).up > 0 &&
+      !seesShared(limit, name, environment);
+    return listed.some((service) => service.environments.some(isUpAndHidden(service))) ? 'environment' : null;
+  }
+
+  /** @param omitted the omissions of one subscriber, by the name that it has asked for */
+  #setOmission(omitted: Map<string, SharedOmission>, name: string, omission: XdsOmission | null): boolean {
+    const before = omitted.get(name);
+    // The new omission is added first, so that an unchanged omission keeps its place in the status.
+    const added = omission && this.omissions.add(omission);
+    if (before) this.omissions.remove(before);
+    if (added) omitted.set(name, added.shared);
+    else omitted.delete(name);
+    return added?.isNew ?? false;
   }
 
   #subscribe(service: string, subscriber: Subscriber): void {

@@ -5,6 +5,7 @@ import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { writeBlockers } from '../../shared/model/advice/commit-ability.ts';
 import { type Finding, findingsOf, isReminder } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
+import { isXdsOmission } from '../../shared/model/advice/xds-omissions.ts';
 import type { MemberStatus } from '../../shared/model/service.ts';
 import { roomForNewInstances } from '../../shared/model/stored/memory-estimate.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
@@ -15,6 +16,7 @@ import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } fr
 import { certificateCodes, credentialCodes, issuerCodes, ofRunningMembers } from './credential-findings.ts';
 import { type HeardReport, reachableMs } from './member-reports.ts';
 import type { RecentClients } from './recent-clients.ts';
+import { reportedOmissions } from './xds-omissions.ts';
 
 /** A disk that needs this long for a write is overloaded or defective, and delays all writes while its member leads. */
 export const slowDiskMs = 500;
@@ -102,6 +104,7 @@ export function diagnose(situation: Situation, ofState: readonly Finding[] = [])
     ...drained.map((id) => finding('drained', [id])),
     ...alerts.filter(isReminder),
     differentOptions(situation, 'serving-differs'),
+    ...reportedOmissions(raft, reports),
   );
 }
 
@@ -365,7 +368,8 @@ export function diagnoseClients(
 function rejectedClients({ self, raft, reports }: Situation): readonly Finding[] {
   for (const id of [self, ...memberIds(raft.membership)]) {
     const { reachable, report } = reports.get(id) ?? {};
-    if (reachable && report?.clientAdvice) return reported(id, report.clientFindings, report.clientAdvice);
+    if (!reachable || !report?.clientAdvice) continue;
+    return reported(id, report.clientFindings, report.clientAdvice).filter((each) => !isXdsOmission(each));
   }
   return [];
 }

@@ -56,6 +56,7 @@ import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
 import type { ReplacementDetector } from './replacement-detector.ts';
 import { sourceFindings } from './source-findings.ts';
+import type { XdsOmissions } from './xds-omissions.ts';
 
 /**
  * A disk or process is reported when it has been slow for this long. A single slow write, such as the first after a
@@ -85,7 +86,11 @@ export interface ObservedParts extends Stores {
   readonly rejectedHeartbeats: RecentClients;
   readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
-  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'>; readonly callReports: CallReportStore };
+  readonly local: {
+    readonly refusals: Pick<RefusalRecord, 'news' | 'heard'>;
+    readonly callReports: CallReportStore;
+    readonly subscribers: { readonly omissions: Pick<XdsOmissions, 'findings'> };
+  };
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
@@ -246,7 +251,8 @@ export class LocalCluster implements ClusterService, Reports {
       ),
       dataFindings,
       dataAdvice: adviceOf(dataFindings) ?? '',
-      clientFindings,
+      // The advice lacks the omissions, because members of earlier releases would show them in place of real problems.
+      clientFindings: [...clientFindings, ...this.#parts.local.subscribers.omissions.findings],
       clientAdvice: adviceOf(clientFindings) ?? '',
       replaces: settings.replaces ?? '',
       drained: this.drained,

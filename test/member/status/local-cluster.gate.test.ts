@@ -7,6 +7,7 @@ import type { MemberContext } from '../../../src/member/context/member-context.t
 import { sharedOptions } from '../../../src/member/context/shared-options.ts';
 import { LocalCluster, type ObservedParts } from '../../../src/member/status/local-cluster.ts';
 import { RecentClients, xdsQuietMs } from '../../../src/member/status/recent-clients.ts';
+import { XdsOmissions } from '../../../src/member/status/xds-omissions.ts';
 import { CallReportStore } from '../../../src/projections/history/call-report-store.ts';
 import { RefusalRecord } from '../../../src/projections/history/refusal-record.ts';
 import type { Clock } from '../../../src/shared/base/clock.ts';
@@ -94,6 +95,7 @@ let checks: { probeProblem: string | null };
 let snapshot: ObservedParts['snapshots']['current'];
 let rejectedHeartbeats: RecentClients;
 let rejectedXdsClients: RecentClients;
+let omissions: XdsOmissions;
 let unconnected: string | null;
 let pauses: number;
 let context: MemberContext;
@@ -128,6 +130,7 @@ beforeEach(() => {
   pauses = 0;
   rejectedHeartbeats = new RecentClients(() => nowMs);
   rejectedXdsClients = new RecentClients(() => nowMs, xdsQuietMs);
+  omissions = new XdsOmissions(() => nowMs);
   whole = machine = new MachineDriver();
   const after: Clock['after'] = (delayMs, work) => {
     pauses++;
@@ -164,7 +167,7 @@ beforeEach(() => {
     rejectedXdsClients,
     replacements: { findingsAt: () => [] },
     slowGateways: new RecentClients(() => nowMs),
-    local: { refusals: new RefusalRecord(), callReports: new CallReportStore() },
+    local: { refusals: new RefusalRecord(), callReports: new CallReportStore(), subscribers: { omissions } },
   };
   for (const [name, get] of Object.entries(changing)) Object.defineProperty(parts, name, { get });
   cluster = new LocalCluster(context, parts as unknown as ObservedParts);
@@ -967,6 +970,18 @@ test('the status names a rejected xDS client for longer than the client waits be
   expect(await shownAfter(144_000)).toMatch(/^b rejected xDS clients .* orders-1 at 10\.0\.0\.7\. /);
   expect(alerts()).toBe('');
   expect(await shownAfter(36_000)).toBeNull();
+});
+
+test('the status has an omission of xDS once for all running members, and it hides no rejected client', async () => {
+  const [web, mail] = [finding('xds-host-name', [], 'web', 'gRPC'), finding('xds-no-port', [], 'mail', 'gRPC')];
+  const rejected = finding('xds-clients-rejected', ['c'], ['10.0.0.7']);
+  omissions.add({ finding: web });
+  cluster.heard('a', reportOf({ clientFindings: [web] }));
+  cluster.heard('c', reportOf({ clientFindings: [rejected, mail], clientAdvice: rejected.message }));
+  expect(await codes()).toBe('xds-clients-rejected c; xds-host-name a b; xds-no-port c');
+  expect([alerts(), cluster.ownReport().clientAdvice]).toEqual(['', '']);
+  caughtUpAtMs = nowMs += 4_000;
+  expect(await codes()).toBe('xds-host-name b');
 });
 
 test('a member that does not catch up after its start explains what to check', () => {

@@ -11,6 +11,7 @@ import { findingCandidates, grouping, type XdsCandidate } from './groups.ts';
 import { Isolation } from './isolation.ts';
 import type { XdsMessages } from './messages.ts';
 import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
+import { type EmptyName, findingObstacle, type Obstacle } from './omissions.ts';
 import { markOf, parseVersion, versionText } from './versions.ts';
 
 /** After the founding of a cluster, services have this long to register again before clients lose their old endpoints. */
@@ -39,6 +40,8 @@ interface Encoded {
   readonly confirmedBy: 'local' | 'copy' | null;
   /** Whether the assignment has endpoints, and all of them are in peer regions. */
   readonly isRemoteOnly: boolean;
+  /** Only the empty assignment of a valid name has this field. It is `null` if no instance that serves was omitted. */
+  readonly obstacle?: Obstacle | null;
 }
 
 interface Wanted {
@@ -68,6 +71,8 @@ export interface AssignmentOptions {
   /** It is called after each read, to release the memory that the read has reserved. */
   afterRead(): void;
   invalidName(text: string): void;
+  /** It is called after each read of a name that leaves the client without endpoints. */
+  noEndpoints(empty: EmptyName): void;
 }
 
 /** The content of one response. */
@@ -166,6 +171,7 @@ export class Assignments {
       this.#kept.delete(text);
       this.#remoteOnly.delete(text);
       this.#isolation.forget(text);
+      this.#options.following.setOmission(text, null);
     }
     for (const text of names) {
       const wanted = before.get(text) ?? this.#add(text);
@@ -255,15 +261,28 @@ export class Assignments {
     const isPostponed = this.#postpones(wanted);
     // A client that waits for a new name has no endpoints to lose, so it gets an empty assignment for now.
     if (isPostponed && (wanted.isResumed || !this.#options.awaitsEachName)) return null;
-    const { part, digest, confirmedBy, isRemoteOnly } = await this.#read(wanted.text, isPostponed ? null : wanted.name);
+    const { part, digest, confirmedBy, isRemoteOnly, obstacle } = await this.#read(
+      wanted.text,
+      isPostponed ? null : wanted.name,
+    );
     const isConfirmed = confirmedBy === 'local' || (confirmedBy === 'copy' && this.#expectsOnlyCopies(wanted));
     const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
+    this.#explain(wanted, staysKept ? undefined : obstacle);
     if (digest === wanted.sentDigest || staysKept) return null;
     this.#kept.delete(wanted.text);
     if (isRemoteOnly) this.#remoteOnly.set(wanted.text, markOf(wanted.text));
     else this.#remoteOnly.delete(wanted.text);
     wanted.sentDigest = digest;
     return part;
+  }
+
+  /** The reason for an empty assignment can change while the assignment stays the same. */
+  #explain(wanted: Wanted, obstacle: Encoded['obstacle']): void {
+    const { text, name } = wanted;
+    // The client can have dropped the name during the read.
+    if (this.#wanted.get(text) !== wanted) return;
+    if (name && obstacle !== undefined) this.#options.noEndpoints({ text, name, obstacle });
+    else this.#options.following.setOmission(text, null);
   }
 
   /**
@@ -327,7 +346,9 @@ function viewOf(
       const candidates = yield* findingCandidates(instances, isSelected, name.interfaceType);
       const groups = yield* grouping(candidates, region, zone);
       metrics?.xds.encoded();
-      return encoded(yield* messages.encodingAssignment(text, groups), candidates, foundingRevision);
+      const assignment = encoded(yield* messages.encodingAssignment(text, groups), candidates, foundingRevision);
+      if (candidates.length > 0) return assignment;
+      return { ...assignment, obstacle: yield* findingObstacle(instances, isSelected, name.interfaceType) };
     },
     bytesOf: ({ part }) => bytesPerEncoded + part.length,
   };

@@ -51,6 +51,11 @@ export function parseXdsName(text: string, own: string): XdsName | null {
   return { label, service: nativeName(label), conditions, datacenter: staysLocal ? undefined : asked, interfaceType };
 }
 
+/** Returns the same name for another interface. A hyphen stands for a dot in the interface. */
+export function withInterface(text: string, type: string): string {
+  return `${text.replace(interfaceEnding, '')}#${type.replaceAll('.', '-')}`;
+}
+
 /** Returns a test for the instances that a name selects. */
 export function matcherOfName(
   name: XdsName,

@@ -37,7 +37,10 @@ export function peerOf(node: ClientNode | null): XdsPeer {
 /** Prepares a client's text for a log or a terminal: it has a limited length, no control characters, and not the token. */
 export function shownText(text: string, token: string | undefined, maxCharacters: number): string {
   const withoutToken = token === undefined ? text : text.replaceAll(token, '…');
-  return shortened(withoutToken.slice(0, maxCharacters).replace(/\p{Cc}/gu, ' '), maxCharacters);
+  return shortened(
+    withoutToken.slice(0, maxCharacters).replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, ' '),
+    maxCharacters,
+  );
 }
 
 /** The result is a copy, because V8 keeps the whole text in memory as long as a slice of it exists. */

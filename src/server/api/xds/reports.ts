@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { memoize } from '../../../shared/base/memoize.ts';
 import { LogLimit } from '../../../shared/base/runtime/log-limit.ts';
+import type { XdsOmission } from '../../../shared/model/advice/xds-omissions.ts';
 
 const messages = {
   rejection: 'an xDS client rejected a response, and keeps its previous configuration',
@@ -13,12 +14,16 @@ const messages = {
   tooManyNames: 'ended the stream of an xDS client that asked for too many names',
 } as const;
 
+/** Each omission is logged only once, and one mistake can affect all clusters of an Envoy, so this limit is generous. */
+const omissionsPerMinute = 100;
+
 export type ReportKind = keyof typeof messages;
 
 /** Logs the problems of xDS clients. Each kind has its own limit, so that a frequent problem does not hide another one. */
 export class XdsProblemLog {
   readonly #logger: Logger;
   readonly #limitOf = memoize(new Map<ReportKind, LogLimit>(), () => new LogLimit());
+  readonly #omissionLimit = new LogLimit(omissionsPerMinute);
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -27,5 +32,10 @@ export class XdsProblemLog {
   add(kind: ReportKind, facts: object): void {
     const line = this.#limitOf(kind).take();
     if (line) this.#logger.warn({ ...facts, ...line }, messages[kind]);
+  }
+
+  addOmission({ finding, tokenName }: XdsOmission, facts: object): void {
+    const line = this.#omissionLimit.take();
+    if (line) this.#logger.warn({ ...facts, code: finding.code, tokenName, ...line }, finding.message);
   }
 }

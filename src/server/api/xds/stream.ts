@@ -29,6 +29,7 @@ import { unlessStuck } from '../stopping.ts';
 import { Assignments } from './assignments.ts';
 import { type DiscoveryRequest, resourceTypes, type XdsMessages } from './messages.ts';
 import { Nonces } from './nonces.ts';
+import { type EmptyName, explainEmptyName } from './omissions.ts';
 import { peerOf, shownText, type XdsPeer } from './peer.ts';
 import type { ReportKind, XdsProblemLog } from './reports.ts';
 import { Routes } from './routes.ts';
@@ -49,6 +50,9 @@ const sharedForMs = 1_000;
 const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 800, cluster: 200, assignment: 2_000 };
 
 const maxLoggedCharacters = 500;
+
+/** A finding quotes this much of a name, because members send their findings to each other every second. */
+const maxQuotedCharacters = 120;
 
 /** This name stands for all resources of a type, and so does a first request without names. */
 const wildcard = '*';
@@ -195,6 +199,7 @@ class XdsStream {
       zone: peer.zone,
       awaitsEachName: peer.isEnvoy,
       invalidName: (name) => this.#report('invalidName', { resource: this.#shown(name) }),
+      noEndpoints: (empty) => this.#explain(empty),
     });
   }
 
@@ -327,8 +332,23 @@ class XdsStream {
     return new RegistryError('payload_too_large', message);
   }
 
+  /** Only the log and the status get the reason. The client gets the same response whatever the reason is. */
+  #explain(empty: EmptyName): void {
+    const omission = explainEmptyName(empty, {
+      following: this.#following,
+      tokenName: this.#transport.call.identity.name,
+      shown: (text) => shownText(text, this.#peer.token, maxQuotedCharacters),
+    });
+    const isNew = this.#following.setOmission(empty.text, omission);
+    if (omission && isNew) this.#shared.reports.addOmission(omission, this.#sender);
+  }
+
   #report(kind: ReportKind, facts: object): void {
-    this.#shared.reports.add(kind, { client: this.#transport.call.client, agent: this.#peer.agent, ...facts });
+    this.#shared.reports.add(kind, { ...this.#sender, ...facts });
+  }
+
+  get #sender(): object {
+    return { client: this.#transport.call.client, agent: this.#peer.agent };
   }
 
   #shown(text: string): string {

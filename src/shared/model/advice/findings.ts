@@ -1,5 +1,6 @@
 import type { ClusterStatus } from '../service.ts';
 import type { FindingCode } from './sentences.ts';
+import { omissionSentences } from './xds-omissions.ts';
 
 /** Something that is wrong with a member or its cluster. */
 export interface Finding {
@@ -59,6 +60,8 @@ export const undoneLimitCodes = ['anonymous-undoes-limits', 'dns-undoes-limits']
 
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   ...undoneLimitCodes,
+  // Any reader can ask xDS for a wrong name, and must not make the cluster look broken.
+  ...(Object.keys(omissionSentences) as FindingCode[]),
   'peers-reminder',
   'moving',
   'serving-differs',

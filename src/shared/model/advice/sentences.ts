@@ -1,6 +1,7 @@
 import { enrolAgain } from '../nodes/enrol-again.ts';
 import { memberCommand, names, namesWith, removeCommand, seeRecovery } from './advice-text.ts';
 import type { Finding } from './findings.ts';
+import { omissionSentences } from './xds-omissions.ts';
 
 type Ids = readonly string[];
 
@@ -302,6 +303,7 @@ const describe = {
   'xds-clients-rejected': ([id], clients: Ids) =>
     `${id} rejected xDS clients that have no valid token, most recently ${names(clients)}. Such a client learns of no change, and keeps calling the instances that it knows, even drained instances. ` +
     'Write a valid token into its bootstrap file with "chora-manifest xds-bootstrap --client-token-file FILE", and restart the client.',
+  ...omissionSentences,
   'registrations-rejected': ([id], quota: string, remedy: string) =>
     `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
   'writes-rejected': ([id], problem: string) =>

@@ -13,9 +13,9 @@ export type XdsObstacle = 'no_interface' | 'no_port' | 'host_name';
 
 type Interfaces = Readonly<Record<string, string>>;
 
-/** Returns why xDS cannot offer the `gRPC` interface of an instance, or `null` if it can. */
-export function xdsObstacleOf(interfaces: Interfaces): XdsObstacle | null {
-  const found = examine(interfaces.gRPC);
+/** Returns why xDS cannot offer an interface of an instance, or `null` if it can. The parameters are those of `xdsEndpointOf`. */
+export function xdsObstacleOf(interfaces: Interfaces, type?: string): XdsObstacle | null {
+  const found = examine(addressOf(interfaces, type));
   return typeof found === 'string' ? found : null;
 }
 
@@ -24,14 +24,15 @@ export function xdsObstacleOf(interfaces: Interfaces): XdsObstacle | null {
  * @param type the interface that a client has named, in any case. Without it, the client gets the interface `gRPC`
  */
 export function xdsEndpointOf(interfaces: Interfaces, type?: string): Endpoint | null {
-  const found = examine(type === undefined ? interfaces.gRPC : addressOf(interfaces, type));
+  const found = examine(addressOf(interfaces, type));
   return typeof found === 'string' ? null : found;
 }
 
 /** A name cannot have a dot in its interface, so a hyphen stands for it, as in the labels of versions. */
 const labelOf = (type: string): string => type.toLowerCase().replaceAll('.', '-');
 
-function addressOf(interfaces: Interfaces, type: string): string | undefined {
+function addressOf(interfaces: Interfaces, type: string | undefined): string | undefined {
+  if (type === undefined) return interfaces.gRPC;
   if (Object.hasOwn(interfaces, type)) return interfaces[type];
   const label = labelOf(type);
   return Object.entries(interfaces).find(([each]) => labelOf(each) === label)?.[1];

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Eventually } from '../../base/eventually.ts';
+import type { XdsOmission } from '../advice/xds-omissions.ts';
 import type { Listing, ListingView } from '../compat.ts';
 import type { IndexOrigin } from '../consul/indexes.ts';
 
@@ -27,6 +28,20 @@ export interface Following {
    * @param datacenter selects the regions, as in a `ListingScope`
    */
   read<T>(service: string, datacenter: string | undefined, view: ListingView<T>): Eventually<Listing<T>>;
+  /**
+   * Returns whether the subscriber's token hides instances of a service that are up: the whole service, or one of the
+   * environments that the subscriber has named. The subscriber's client must not learn the result.
+   */
+  findHidden(
+    service: string,
+    datacenter: string | undefined,
+    environments: readonly string[],
+  ): 'service' | 'environment' | null;
+  /**
+   * Shows in the status why a name gets no endpoints, until the next call for that name or the end of the subscriber.
+   * @returns whether the omission is new to this member, so that the caller logs it
+   */
+  setOmission(name: string, omission: XdsOmission | null): boolean;
   /** Returns false if the service has candidates, and this member has only the data from its disk to name their leader. */
   mayNameLeader(service: string): boolean;
   /**
