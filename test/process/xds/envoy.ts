@@ -17,22 +17,33 @@ const envoyPath = process.env.TEST_ENVOY ?? '';
 
 export const lacksEnvoy = isMissing([envoyPath], 'Set TEST_ENVOY to the path of Envoy.');
 
-export const documentedBootstrap =
-  /## Envoy\n.*?```yaml\n(.*?)```/s.exec(readFileSync('docs/xds.md', 'utf8'))?.[1] ?? '';
+const section = /\n## Envoy\n.*?\n## /s.exec(readFileSync('docs/xds.md', 'utf8'))?.[0] ?? '';
+const [bootstrap = '', token = '', securedMembers = ''] = [...section.matchAll(/```yaml\n(.*?)```/gs)].map(
+  ([, text]) => text,
+);
+
+/** The manual's texts. A secured cluster needs `token` in the node, and `securedMembers` in place of the last cluster. */
+export const documented = {
+  bootstrap,
+  token,
+  securedMembers,
+  /** The arguments of the command that registers an instance. */
+  registration: /npx chora-manifest (register .*)/.exec(section)?.[1] ?? '',
+};
 
 /** With this source, Envoy waits for ever if it gets no response, instead of continuing after 15 s. */
 export const overAds = { ads: {}, initial_fetch_timeout: '0s' };
 
-/** A cluster with Envoy's default settings. */
-export const edsCluster = (name: string, service_name: string) => ({
+/** Returns the manual's cluster with other names. */
+export const edsCluster = (name: string, service_name: string): object => ({
+  ...parse(bootstrap).static_resources.clusters[0],
   name,
-  type: 'EDS',
   eds_cluster_config: { service_name, eds_config: overAds },
 });
 
 /** Returns a REST server that responds to each request with its id. */
-export async function startRestBackend(id: string): Promise<Backend> {
-  const [port = 0] = await freePorts(1);
+export async function startRestBackend(id: string, givenPort?: number): Promise<Backend> {
+  const [port = 0] = givenPort === undefined ? await freePorts(1) : [givenPort];
   const server = createServer((_, response) => response.end(id));
   await once(server.listen(port, '127.0.0.1'), 'listening');
   return { id, address: `http://127.0.0.1:${port}`, kill: () => server.close().closeAllConnections() };
@@ -42,9 +53,13 @@ export async function startRestBackend(id: string): Promise<Backend> {
  * Starts Envoy in the cluster's directory, and waits until it listens on the port.
  * The caller sends the name of Envoy's cluster in the header `x-cluster`.
  */
-export async function startEnvoy({ directory }: Cluster, bootstrap: string, port: number): Promise<Caller> {
+export async function startEnvoy(
+  { directory }: Pick<Cluster, 'directory'>,
+  text: string,
+  port: number,
+): Promise<Caller> {
   const file = join(directory, `envoy-${randomUUID()}.yaml`);
-  writeFileSync(file, bootstrap);
+  writeFileSync(file, text);
   const flags = ['--config-path', file, '--concurrency', '1', '--disable-hot-restart', '--log-level', 'warn'];
   const child = spawn(envoyPath, flags, { cwd: directory, stdio: ['ignore', 'ignore', 'pipe'] });
   const closed = once(child, 'close');
@@ -76,28 +91,32 @@ export async function startEnvoy({ directory }: Cluster, bootstrap: string, port
   };
 }
 
-/** Starts an Envoy in the zone `a` of the region `eu` that has these clusters, and follows one member without TLS. */
+interface Additions {
+  readonly dynamic_resources?: object;
+  readonly cluster_manager?: object;
+  readonly metadata?: object;
+}
+
+/** Starts the manual's Envoy, which is in the zone `a` of the region `eu`, with these clusters and with one member. */
 export async function startPlainEnvoy(
   cluster: Cluster,
   clusters: readonly object[],
-  dynamic = {},
-  metadata = {},
+  { dynamic_resources: dynamic, cluster_manager, metadata }: Additions = {},
 ): Promise<Caller> {
   const [port = 0] = await freePorts(1);
-  const { node, dynamic_resources, static_resources } = parse(documentedBootstrap);
+  const { node, dynamic_resources, static_resources } = parse(bootstrap);
   const [listener] = static_resources.listeners;
   listener.address.socket_address.port_value = port;
-  const routes = [{ match: { prefix: '/' }, route: { cluster_header: 'x-cluster' } }];
-  listener.filter_chains[0].filters[0].typed_config.route_config.virtual_hosts = [
-    { name: 'all', domains: ['*'], routes },
-  ];
-  const { transport_socket: _, ...members } = static_resources.clusters[1];
+  const [host] = listener.filter_chains[0].filters[0].typed_config.route_config.virtual_hosts;
+  host.routes[0].route = { cluster_header: 'x-cluster' };
+  const members = static_resources.clusters[1];
   const socket_address = { address: '127.0.0.1', port_value: cluster.members[0]?.grpc };
   members.load_assignment.endpoints = [{ lb_endpoints: [{ endpoint: { address: { socket_address } } }] }];
-  const bootstrap = {
+  const changed = {
     node: { ...node, metadata },
+    cluster_manager,
     dynamic_resources: { ...dynamic_resources, ...dynamic },
     static_resources: { listeners: [listener], clusters: [members, ...clusters] },
   };
-  return startEnvoy(cluster, JSON.stringify(bootstrap), port);
+  return startEnvoy(cluster, JSON.stringify(changed), port);
 }

@@ -12,7 +12,7 @@ import { type Caller, isFailure } from './callers.ts';
 export const timeoutMs = 60_000;
 
 /** Runs `chora-manifest` as an operator in the cluster's directory, and returns its standard output. */
-export async function command(cluster: Cluster, ...parameters: readonly string[]): Promise<string> {
+export async function command(cluster: Pick<Cluster, 'directory'>, ...parameters: readonly string[]): Promise<string> {
   const options = { cwd: cluster.directory, env: { MANIFEST_CLUSTER_SECRET: clusterSecret } };
   return (await promisify(execFile)(process.execPath, [fastProgram(), ...parameters], options)).stdout;
 }

@@ -4,12 +4,11 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parse } from 'yaml';
 import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { type Backend, startBackend } from './backend.ts';
 import { type Caller, grpcio, grpcJs, isFailure } from './callers.ts';
-import { documentedBootstrap, edsCluster, lacksEnvoy, startPlainEnvoy, startRestBackend } from './envoy.ts';
+import { edsCluster, lacksEnvoy, startPlainEnvoy, startRestBackend } from './envoy.ts';
 import { bootstrapFile, reaches } from './setting.ts';
 
 /** A source can give an instance any state. The sources `us` and `asia` are peer regions, of which `us` is nearer. */
@@ -129,12 +128,7 @@ describe.skipIf(lacksEnvoy)('in the same situations', () => {
   beforeAll(async () => {
     cluster = await Cluster.start({ nodes: 1, env: patientRequests });
     await registerAll();
-    // Envoy has its default settings, except that it needs outlier detection to notice a dead instance.
-    const { outlier_detection } = parse(documentedBootstrap).static_resources.clusters[0];
-    const clusters = rows.map(({ name, instances }) => ({
-      ...edsCluster(name, `${name}#REST`),
-      ...(instances.some(({ isDead }) => isDead) && { outlier_detection }),
-    }));
+    const clusters = rows.map(({ name }) => edsCluster(name, `${name}#REST`));
     callers.set('Envoy', await startPlainEnvoy(cluster, clusters));
     const file = await bootstrapFile(cluster, '--region', 'eu', '--zone', 'a', '--url', cluster.url(0));
     for (const client of stockClients) callers.set(client.title, client.start(file));
