@@ -15,7 +15,7 @@ import { hostOf } from './service-defaults.ts';
 import type { ProcessEnd } from './slot.ts';
 
 /** Identifies the service, the environment, the address and the port. It stays the same when the node's address changes. */
-function placeOf(service: OwnedService, nodeAddress: string): string {
+export function placeOf(service: OwnedService, nodeAddress: string): string {
   const host = hostOf(service, nodeAddress);
   const isOfNode = host === nodeAddress.toLowerCase();
   return JSON.stringify([service.name.toLowerCase(), environmentIn(service.meta), isOfNode ? '' : host, service.port]);
