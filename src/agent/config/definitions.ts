@@ -245,7 +245,7 @@ function validCheckBody(given: Written): Written {
     fields.text('CheckID'),
     fields.text('Name'),
   ).check;
-  if (type === 'http' && !(/^https?:\/\//i.test(target) && URL.canParse(target))) {
+  if (type === 'http' && !(/^https?:\/\//i.test(target) && URL.parse(target))) {
     throw invalid('The field http must be a URL such as "http://localhost:8080/health".');
   }
   if ((type === 'tcp' || type === 'grpc') && !/^[^/]+:\d+(\/|$)/.test(target)) {

@@ -9,6 +9,12 @@ import { plainAddress } from '../../shared/base/networks.ts';
 import { remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
 import { HostCheck } from '../../shared/listeners/host-check.ts';
 import { closeConnectionAfter, trustIntermediates } from '../../shared/listeners/node-internals.ts';
+import {
+  headTooLongMessage,
+  isHeadTooLong,
+  maxHeadBytes,
+  maxPlainHeadBytes,
+} from '../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';
@@ -72,7 +78,8 @@ export class HttpFront {
     const { allowedHosts, limits, log, admits } = this.#options;
     const hosts = new HostCheck(allowedHosts);
     const times = { requestTimeout: limits.receiveMs, headersTimeout: limits.receiveMs, keepAliveTimeout: keepAliveMs };
-    const server: Server = tls ? this.#secureServer(times, tls) : createServer(times);
+    const settings = { ...times, maxHeaderSize: maxHeadBytes };
+    const server: Server = tls ? this.#secureServer(settings, tls) : createServer(settings);
     server.on('request', (request, response) => void this.#serve(hosts, request, response));
     server.on('connection', (socket) => {
       if (admits && !admits(socket.remoteAddress ?? '')) socket.destroy();
@@ -85,10 +92,10 @@ export class HttpFront {
     return (server.address() as AddressInfo).port;
   }
 
-  #secureServer(times: ServerOptions, tls: AgentTls): SecureServer {
+  #secureServer(settings: ServerOptions, tls: AgentTls): SecureServer {
     this.#callersCa = tls.ca;
     const handshake = { requestCert: tls.ca !== undefined, handshakeTimeout: this.#options.limits.receiveMs };
-    const server = new SecureServer({ ...times, ...tls, ...handshake });
+    const server = new SecureServer({ ...settings, ...tls, ...handshake });
     if (tls.ca) trustIntermediates(server);
     return server.on('connection', (socket: Duplex) => {
       this.#secureSockets.add(socket.once('close', () => this.#secureSockets.delete(socket)));
@@ -114,11 +121,13 @@ export class HttpFront {
     near.once('close', () => far.destroy());
     far.once('close', () => near.destroy());
     const hosts = new HostCheck([]);
-    createServer((request, response) => void this.#serve(hosts, request, response)).emit('connection', far);
+    const server = createServer({ maxHeaderSize: maxHeadBytes });
+    server.on('request', (request, response) => void this.#serve(hosts, request, response)).emit('connection', far);
     return near;
   }
 
   async #serve(hosts: HostCheck, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (isHeadTooLong(request)) return refuseLongHead(response);
     const { method = 'GET', url: target = '', socket } = request;
     const kind = kindOf(method, target);
     const open = this.#open[kind.lane === 'blocking' ? 'blockingQueries' : 'requests'];
@@ -147,6 +156,8 @@ export class HttpFront {
       const via = this.#viaOf(request);
       this.#requireRoom(kind);
       open.add(response);
+      // A long filter is kept as it was sent, decoded, and in the key of the remembered response.
+      if (target.length > maxPlainHeadBytes) hold(3 * target.length);
       const body = await this.#bodyOf(request, hold);
       const { 'content-length': _, ...passed } = headersToPassOn(request.headers);
       const [headers, token] = [{ ...passed, via }, tokenIn(request.headers, kind)];
@@ -282,6 +293,10 @@ export class HttpFront {
     await Promise.all(closed);
     clearTimeout(timer);
   }
+}
+
+function refuseLongHead(response: ServerResponse): void {
+  response.writeHead(431, { 'content-type': 'text/plain; charset=utf-8', connection: 'close' }).end(headTooLongMessage);
 }
 
 function full(what: string): RegistryError {
