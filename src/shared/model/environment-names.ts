@@ -44,6 +44,8 @@ export const maxEnvironmentCharacters = 63;
 export const allEnvironments = '*';
 
 const previewInfix = '-on-';
+/** This suffix of a label is no part of the name of its preview. */
+const fallbackSuffix = /\.or-base$/;
 const word = '[a-z0-9]([a-z0-9-]*[a-z0-9])?';
 
 /** The forms of the further environments as a regular expression. It does not limit the length or the number of `-on-`. */
@@ -134,11 +136,13 @@ export function suggestedEnvironment(text: string): Environment | undefined {
   const name = text
     .trim()
     .toLowerCase()
+    .replace(fallbackSuffix, '')
     .replace(/[\s_.]+/g, '-');
-  const at = name.indexOf(previewInfix);
+  const at = name.lastIndexOf(previewInfix);
   if (at >= 0) {
     const base = suggestedEnvironment(name.slice(at + previewInfix.length));
-    return base && parseEnvironment(`${name.slice(0, at)}${previewInfix}${base}`);
+    const own = name.slice(0, at).replace(/-on(?=-|$)/g, '');
+    return base && parseEnvironment(`${own}${previewInfix}${base}`);
   }
   if (/^(pr|mr|preview|review)-?\d+$/.test(name)) return parseEnvironment(`${name}${previewInfix}staging`);
   const [first = '', ...rest] = name.split('-');
@@ -156,5 +160,16 @@ export function environmentProblem(value: unknown): string {
   if (typeof value !== 'string' || value.length > 2 * maxEnvironmentCharacters) return `${rule} ${examples}`;
   const meant = suggestedEnvironment(value);
   const tooLong = value.length > maxEnvironmentCharacters ? ` of at most ${maxEnvironmentCharacters} characters,` : '';
-  return `${rule}, not ${JSON.stringify(value)}. ${meant ? `You may mean "${meant}"` : `Use a name${tooLong} ${examples}`}`;
+  const advice = meant ? `You may mean "${meant}"` : `Use a name${tooLong} ${examples}`;
+  return [`${rule}, not ${JSON.stringify(value)}`, ...brokenRulesOf(value), advice].join('. ');
+}
+
+/** Returns the rules for the name of a preview that a text breaks, and that the examples of a refusal do not show. */
+function brokenRulesOf(text: string): string[] {
+  const name = text.trim().toLowerCase();
+  const hasSecondInfix = name.indexOf(previewInfix) !== name.lastIndexOf(previewInfix);
+  return [
+    ...(hasSecondInfix ? ['The name of a preview has "-on-" only once, before its base'] : []),
+    ...(fallbackSuffix.test(name) ? ['Only the label of a lookup can end in ".or-base"'] : []),
+  ];
 }

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import difflib
 import re
-from typing import Any, Dict, Mapping, Optional
+from typing import Any, Dict, List, Mapping, Optional
 
 #: The standard environments. The further ones, such as ``staging-qa`` and ``pr-12-on-staging``, are in no list.
 ENVIRONMENTS = ("development", "staging", "production")
@@ -16,6 +16,8 @@ _LONG_NAMES = {**{name: name for name in ENVIRONMENTS}, "dev": "development", "s
 #: The name of an environment is one label of DNS.
 _MAX_CHARACTERS = 63
 _PREVIEW_INFIX = "-on-"
+#: This suffix of a label is no part of the name of its preview.
+_FALLBACK_SUFFIX = re.compile(r"\.or-base$")
 _WORD = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
 _BASE = re.compile(f"(staging|development)(-{_WORD})?")
 
@@ -61,10 +63,10 @@ def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
 
 def _suggested(text: str) -> Optional[str]:
     """Returns the environment that a text probably means, such as ``staging-qa`` for ``qa``."""
-    name = re.sub(r"[\s_.]+", "-", text.strip().lower())
-    own, infix, base = name.partition(_PREVIEW_INFIX)
+    name = re.sub(r"[\s_.]+", "-", _FALLBACK_SUFFIX.sub("", text.strip().lower()))
+    own, infix, base = name.rpartition(_PREVIEW_INFIX)
     if infix:
-        meant = f"{own}{infix}{_suggested(base) or ''}"
+        meant = f"{re.sub('-on(?=-|$)', '', own)}{infix}{_suggested(base) or ''}"
     elif re.fullmatch(r"(pr|mr|preview|review)-?[0-9]+", name):
         meant = f"{name}{_PREVIEW_INFIX}staging"
     else:
@@ -83,4 +85,15 @@ def environment_problem(value: Any) -> str:
     meant = _suggested(value)
     too_long = f" of at most {_MAX_CHARACTERS} characters," if len(value) > _MAX_CHARACTERS else ""
     advice = f'You may mean "{meant}"' if meant else f"Use a name{too_long} {examples}"
-    return f'{rule}, not "{value}". {advice}'
+    return ". ".join([f'{rule}, not "{value}"', *_broken_rules(value), advice])
+
+
+def _broken_rules(text: str) -> List[str]:
+    """Returns the rules for the name of a preview that a text breaks, and that the examples of a refusal do not show."""
+    name = text.strip().lower()
+    rules = []
+    if name.find(_PREVIEW_INFIX) != name.rfind(_PREVIEW_INFIX):
+        rules.append('The name of a preview has "-on-" only once, before its base')
+    if _FALLBACK_SUFFIX.search(name):
+        rules.append('Only the label of a lookup can end in ".or-base"')
+    return rules
