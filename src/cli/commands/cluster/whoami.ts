@@ -1,14 +1,6 @@
-import { bearerToken } from '../../../client/calls/token.ts';
 import { type IdentityRecord, identityText } from '../../../shared/model/tokens.ts';
-import {
-  addConnectionOptions,
-  type ConnectionFlags,
-  membersIn,
-  readCa,
-  tokenOf,
-} from '../../options/connection-options.ts';
-import { parseDurationMs } from '../../options/flag-values.ts';
-import { identityAt } from '../../options/member-token.ts';
+import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
+import { fetchIdentity } from '../../options/own-identity.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, renderData, renderTable } from '../../terminal/output.ts';
@@ -28,12 +20,7 @@ export function addWhoAmICommand(program: CommandWithHelp, io: CommandIo): void 
       `\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n`,
     )
     .action(async (flags: ConnectionFlags) => {
-      const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
-      const options = { timeoutMs, ca: readCa(flags), authToken: await bearerToken(await tokenOf(flags)) };
-      const asking = [...membersIn(flags).keys()].map((address) => identityAt(address, options));
-      const identity = await Promise.any(asking).catch(({ errors }: AggregateError) => {
-        throw errors.find(({ retryable }) => !retryable) ?? errors[0];
-      });
+      const identity = await fetchIdentity(flags);
       const table = () => `${renderTable(columns, [identity], io.colour)}\n`;
       io.write((await renderData(identity, flags.output)) ?? table());
     });

@@ -1,12 +1,14 @@
 /** `deregister --environment NAME --all` removes what is left of a further environment, such as its permanent instances. */
 
 import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { readGrantOf, seesShared } from '../../../shared/model/access/read-limits.ts';
 import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import { environmentProblem, isFurther, parseEnvironment } from '../../../shared/model/environment-names.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import { ownerAdviceOf } from '../../../shared/model/nodes/owner-advice.ts';
 import type { Environment, InstanceRecord } from '../../../shared/model/records.ts';
 import { type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { fetchIdentity } from '../../options/own-identity.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
 import { printable, renderData } from '../../terminal/output.ts';
@@ -48,7 +50,10 @@ export async function deregisterAll(flags: DeregisterFlags, io: CommandIo): Prom
     const results = removed.map(({ name, id }) => ({ name, id, deregistered: true }));
     io.write((await renderData(results, flags.output)) ?? '');
   }
-  if (listed.length === 0) hint(io, `No instance is registered in ${environment}.\n`);
+  if (await mayHaveHiddenInstances(environment, flags)) {
+    const advice = 'To remove them too, use a token that may read and write all services there';
+    io.writeError(`warning: this token cannot see all of ${environment}, so instances may remain. ${advice}.\n`);
+  } else if (listed.length === 0) hint(io, `No instance is registered in ${environment}.\n`);
   if (removed.some(needsHeartbeats))
     hint(io, 'A service that still sends heartbeats registers again. Stop it first.\n');
   const [first] = errors;
@@ -58,6 +63,14 @@ export async function deregisterAll(flags: DeregisterFlags, io: CommandIo): Prom
       first.exitCode,
       first.hint,
     );
+}
+
+/** Judges only by the rights of the token. The removals have happened, so a failed read must not fail the command. */
+async function mayHaveHiddenInstances(environment: Environment, flags: ConnectionFlags): Promise<boolean> {
+  const identity = await fetchIdentity(flags).catch(() => undefined);
+  if (!identity?.read_services && !identity?.read_grants) return false;
+  // No service is named `*`, so only a pattern for all services matches that text.
+  return !seesShared({ grants: identity.read_grants ?? [readGrantOf(identity)] }, '*', environment);
 }
 
 function furtherEnvironmentIn({ environment: given }: DeregisterFlags): Environment {
