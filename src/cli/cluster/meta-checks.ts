@@ -2,7 +2,8 @@ import { z } from 'zod';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
-import { environmentIn } from '../../shared/model/consul/meta.ts';
+import { nodeMetaProblems, rightKeysAdvice } from '../../shared/model/consul/environment-keys.ts';
+import { environmentIn, environmentKey, standardEnvironmentIn } from '../../shared/model/consul/meta.ts';
 import { standardEnvironments } from '../../shared/model/environment-names.ts';
 import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../shared/model/misleading-tags.ts';
 import type { Environment } from '../../shared/model/records.ts';
@@ -13,6 +14,7 @@ const services = z.record(z.string(), z.array(z.string()).nullable());
 const instances = z.array(
   z.object({ ServiceMeta: z.record(z.string(), z.string()), ServiceTags: z.array(z.string()) }),
 );
+const nodes = z.array(z.object({ Node: z.string(), Meta: z.record(z.string(), z.string()).nullish() }));
 
 type Listed = z.infer<typeof instances>[number];
 
@@ -28,13 +30,17 @@ export async function metaChecks(api: ConsulApi, limitMs: number): Promise<reado
   const names = await servicesToCheck(api);
   const having = new Map<string, Set<string>>();
   const unfinished: string[] = [];
+  const note = (problem: string, name: string) =>
+    having.set(problem, (having.get(problem) ?? new Set<string>()).add(name));
   try {
     for (const name of names) {
       if (performance.now() > untilMs) throw new Error('There are too many for this --timeout.');
       const found = await api.read(`/v1/catalog/service/${encodeURIComponent(name)}?consistent`, instances);
       for (const problem of [...(found?.flatMap(problemsOf) ?? []), ...problemsOfTags(found ?? [])])
-        having.set(problem, (having.get(problem) ?? new Set<string>()).add(name));
+        note(problem, name);
     }
+    for (const { Node, Meta } of await listNodes(api))
+      for (const problem of nodeMetaProblems(Meta ?? {})) note(problem, `node ${Node}`);
   } catch (error) {
     unfinished.push(`Not all services were checked. ${errorText(error)}`);
   }
@@ -55,6 +61,10 @@ async function servicesToCheck(api: ConsulApi): Promise<readonly string[]> {
   const [withMeta, withoutMeta] = await Promise.all([list('ServiceMeta is not empty'), list('ServiceMeta is empty')]);
   const tagged = withoutMeta.filter(([, tags]) => tags?.some(environmentOfTag));
   return [...new Set([...withMeta, ...tagged].map(([name]) => name))].sort();
+}
+
+async function listNodes(api: ConsulApi): Promise<z.infer<typeof nodes>> {
+  return readBody(await api.attempt({ method: 'GET', path: '/v1/catalog/nodes?consistent' }), nodes) ?? [];
 }
 
 /** Consul's API shows the stored environment as a tag. An earlier release stored none for a name such as `qa`. */
@@ -80,6 +90,8 @@ function problemsOf(listed: Listed): readonly string[] {
   const meta = listed.ServiceMeta;
   const environment = environmentIn(meta);
   if (environment === storedEnvironmentOf(listed)) return metaProblems(meta);
+  if (environment !== standardEnvironmentIn(meta))
+    return [`The key "${environmentKey}" has set no environment. ${rightKeysAdvice}`, ...metaProblems(meta)];
   const outdated = `The environment ${JSON.stringify(meta.environment)} means ${environment} only after the instance has registered again. Until then, it has no environment.`;
   return [outdated, ...metaProblems(meta)];
 }

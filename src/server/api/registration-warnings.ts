@@ -1,6 +1,8 @@
 import { objectOf } from '../../shared/base/sparse-objects.ts';
 import { nearestName } from '../../shared/base/text/nearest-name.ts';
+import { resemblesEnvironmentKey } from '../../shared/model/consul/environment-keys.ts';
 import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
+import { longName } from '../../shared/model/environment-names.ts';
 import type { InstanceUpdate, Metadata, RegistrationBody, RegistrationWarning } from '../../shared/model/records.ts';
 import { type AddressUse, addressProblems } from '../../shared/model/validation/address-problems.ts';
 import { hasSecret } from '../../shared/model/validation/secret-in-address.ts';
@@ -59,8 +61,8 @@ export function warningsFor(
     if (hasSecret(target ?? '')) warnings.push({ field: `checks.${position}.target`, message: secretInTarget });
   }
   for (const key of Object.keys(metadata)) {
-    const meant = metadataKeyMeant(key);
-    if (meant === null || Object.hasOwn(metadata, meant)) continue;
+    const meant = keyMeantIn(metadata, key);
+    if (meant === null) continue;
     warnings.push({ field: `metadata.${key}`, message: `The registry ignores "${key}". Did you mean "${meant}"?` });
   }
   return [...warnings, ...callPolicyWarnings(metadata), ...minimumWarnings(metadata)];
@@ -120,6 +122,18 @@ function interfaceProblems(type: string, address: string, use: Omit<AddressUse, 
 function xdsProblems(address: string): readonly string[] {
   if (/^(dns|unix|unix-abstract|ipv[46]|xds):/i.test(address)) return [];
   return xdsObstacleOf({ gRPC: address }) === null ? [] : [notForXds];
+}
+
+/** Returns the key under which an entry of the metadata was probably meant to stand, or `null` if it needs no warning. */
+function keyMeantIn(metadata: Metadata, key: string): string | null {
+  // The key of Consul's API matters even beside `environment`, which a preview can have inherited from its base.
+  if (resemblesEnvironmentKey(key)) {
+    const isRedundant =
+      metadata.environment && (!metadata[key] || longName(metadata[key]) === longName(metadata.environment));
+    return isRedundant ? null : 'environment';
+  }
+  const meant = metadataKeyMeant(key);
+  return meant === null || Object.hasOwn(metadata, meant) ? null : meant;
 }
 
 /**

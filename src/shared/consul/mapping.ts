@@ -1,5 +1,6 @@
 import semver from 'semver';
 import type { Compat, ConsulCheck } from '../model/compat.ts';
+import { environmentKeyProblems } from '../model/consul/environment-keys.ts';
 import { environmentIn, environmentKey } from '../model/consul/meta.ts';
 import { nativeId, nativeName } from '../model/consul/native-names.ts';
 import { nodeOf } from '../model/consul/shown-service.ts';
@@ -98,7 +99,7 @@ export function metaProblems(meta: ConsulDefinition['meta']): readonly string[] 
     return `Only Consul's API shows the entry ${JSON.stringify(key)}, because ${cause}.`;
   });
   const ofMinimum = minUpProblem(meta);
-  return ofMinimum === null ? problems : [...problems, ofMinimum];
+  return [...environmentKeyProblems(meta), ...problems, ...(ofMinimum === null ? [] : [ofMinimum])];
 }
 
 function metadataOf({ meta, tags }: Pick<ConsulDefinition, 'meta' | 'tags'>): Metadata {

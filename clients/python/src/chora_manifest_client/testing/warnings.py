@@ -26,6 +26,8 @@ _ALIASES = {
     "requires": "dependencies",
     "desc": "description",
     "env": "environment",
+    "manifest_environment": "environment",
+    "manifest-environment": "environment",
 }
 
 _NOT_FOR_XDS = (
