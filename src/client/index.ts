@@ -12,13 +12,10 @@ export class ManifestClient extends Client {
    * @param members URLs of one or more members; default: the variable `MANIFEST_URL`, then http://localhost:8500
    * @throws RegistryError `invalid_parameter`
    */
-  constructor(
-    members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(),
-    settings: ClientSettings = {},
-  ) {
+  constructor(members: MemberAddresses = variableOf('MANIFEST_URL') || defaultUrl(), settings: ClientSettings = {}) {
     checkOptionNames(settings);
     const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
-    super(restTransport, members, { ...settings, authToken, ca }, fromEnvironment('MANIFEST_ENVIRONMENT'));
+    super(restTransport, members, { ...settings, authToken, ca }, variableOf('MANIFEST_ENVIRONMENT'));
   }
 }
 
@@ -29,6 +26,6 @@ function defaultUrl(): string {
   );
 }
 
-function fromEnvironment(name: string): string | undefined {
-  return globalThis.process?.env?.[name] || undefined;
+function variableOf(name: string): string | undefined {
+  return globalThis.process?.env?.[name];
 }

@@ -6,6 +6,7 @@ import type { Expectation, ExpectationResult } from '../shared/model/expectation
 import type { HistoryPage, HistoryQuery } from '../shared/model/history.ts';
 import type { LockKey, LockRecord, LocksQuery } from '../shared/model/locks/locks.ts';
 import type { Overview, SearchHit } from '../shared/model/overview.ts';
+import { inOwnPreview } from '../shared/model/own-preview.ts';
 import { checkOnlyFilters, maxLimit } from '../shared/model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
@@ -35,7 +36,7 @@ import type { CallSettings } from './calls/attempts.ts';
 import type { ClientTransport } from './calls/member.ts';
 import { fetchPages } from './calls/pages.ts';
 import { RegistryCalls } from './calls/registry-calls.ts';
-import { warnOnce, warnWithoutEnvironment } from './calls/warnings.ts';
+import { noticeSharedLock, warnOnce, warnWithoutEnvironment } from './calls/warnings.ts';
 import type { WatchCallOptions } from './calls/watches.ts';
 import { allInstances, instancesOf } from './discovery/lookups.ts';
 import { checkedEnvironment } from './discovery/own-environment.ts';
@@ -64,8 +65,8 @@ export type MemberAddresses = string | URL | readonly (string | URL)[];
 
 export interface ClientSettings extends Omit<CallSettings, 'environment'> {
   /**
-   * The environment in which lookups, views and waits stay, and which `serve` and `expect` use. It applies neither to other
-   * registrations nor to locks. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all but the further ones.
+   * The environment in which lookups, views and waits stay, and which `serve` and `expect` use. Other registrations use it
+   * only if it is a preview, and locks never do. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all but the further ones.
    * Tests can pass an object with a clock instead.
    */
   readonly environment?: Environment | '' | CallSettings['environment'];
@@ -104,6 +105,8 @@ export class ManifestClient {
   readonly #members: readonly string[];
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
+  /** `''` if the client has no environment because `MANIFEST_ENVIRONMENT` is empty, as a template can leave it. */
+  readonly #meantEnvironment: Environment | '' | undefined;
   /** Resolves when a closed client has given back its locks and leaderships. */
   #givenBack: Promise<unknown> | null = null;
 
@@ -120,6 +123,7 @@ export class ManifestClient {
     const [name, setting] =
       typeof given === 'object' || given === undefined ? [variable, 'MANIFEST_ENVIRONMENT'] : [given];
     const environment = name === undefined || name === '' ? undefined : checkedEnvironment(name, setting);
+    this.#meantEnvironment = setting && name === '' ? '' : environment;
     this.calls = new RegistryCalls(transport, named, { ...settings, environment: clock });
     this.#heartbeats = new HeartbeatSender(this.calls);
     this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
@@ -146,7 +150,7 @@ export class ManifestClient {
    * @throws RegistryError if the registry refuses the registration; nothing is thrown afterwards
    */
   async keepRegistered(registration: RegistrationBody, options: KeepOptions = {}): Promise<KeptRegistration> {
-    checkObject('registration', registration);
+    const placed = this.#placed(registration);
     checkRegistrationOptions(options);
     const keeping = {
       calls: this.calls,
@@ -155,10 +159,10 @@ export class ManifestClient {
         if (this.#keptAs(kept) === kept) this.#kept.delete(keyOf(kept));
       },
     };
-    const kept = await keepRegistered(keeping, registration, options);
-    warnWithoutEnvironment(registration, this.#finder.environment);
+    const kept = await keepRegistered(keeping, placed, options);
+    warnWithoutEnvironment(placed, this.#meantEnvironment);
     if (kept.state === 'stopped') return kept;
-    this.#noteRegistered(kept, registration);
+    this.#noteRegistered(kept, placed);
     const other = this.#keptAs(kept);
     // If two registrations of one instance run at the same time, the later one can return first. The lease id decides.
     const isLatest = other === undefined || other.leaseId < kept.leaseId;
@@ -172,10 +176,11 @@ export class ManifestClient {
    * client keeps the instance registered, its heartbeats continue.
    */
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
-    const result = await this.registerQuietly(registration, options);
+    const placed = this.#placed(registration);
+    const result = await this.registerQuietly(placed, options);
     warnOnce(result);
-    this.#noteRegistered(result, registration);
-    warnWithoutEnvironment(registration, this.#finder.environment);
+    this.#noteRegistered(result, placed);
+    warnWithoutEnvironment(placed, this.#meantEnvironment);
     return result;
   }
 
@@ -226,6 +231,11 @@ export class ManifestClient {
       { ...expectation, environment: expectation.environment ?? this.#finder.environment },
       options,
     );
+  }
+
+  #placed(registration: RegistrationBody): RegistrationBody {
+    checkObject('registration', registration);
+    return inOwnPreview(registration, this.#finder.environment);
   }
 
   #noteRegistered({ name, id }: Pick<InstanceRecord, 'name' | 'id'>, { metadata, permanent }: RegistrationBody): void {
@@ -382,6 +392,7 @@ export class ManifestClient {
     first: LockOptions | LockedWork<Result> = {},
     work?: LockedWork<Result>,
   ): Promise<Awaited<Result>> {
+    noticeSharedLock(this.#finder.environment, typeof first === 'function' ? undefined : first?.environment);
     if (typeof first === 'function' && work === undefined) return this.#locks.run(name, {}, first);
     return this.#locks.run(name, first as LockOptions, work as LockedWork<Result>);
   }
@@ -391,6 +402,7 @@ export class ManifestClient {
    * @throws LockNotAcquiredError when `options.waitMs` is over, RegistryError, or the reason of `options.signal`
    */
   acquireLock(name: string, options: LockOptions = {}): Promise<HeldLock> {
+    noticeSharedLock(this.#finder.environment, options?.environment);
     return this.#locks.acquire(name, options);
   }
 

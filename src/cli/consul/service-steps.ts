@@ -3,6 +3,7 @@ import type { ManifestClient } from '../../client/index.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { type ConsulDefinition, parseService } from '../../shared/consul/definitions.ts';
 import { metaProblems, toRegistration } from '../../shared/consul/mapping.ts';
+import { environmentIn, environmentKey } from '../../shared/model/consul/meta.ts';
 import { nativeName, nativeNamesOf } from '../../shared/model/consul/native-names.ts';
 import { environmentSpelled } from '../../shared/model/environment-names.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
@@ -14,7 +15,7 @@ import type { Findable } from '../apply/lookups.ts';
 import { leaseWarning } from '../apply/running-programs.ts';
 import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
-import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
+import { ignoredEnvironmentWarning, previewOfCommand } from '../options/ignored-environment.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { agentSelf } from './connect.ts';
@@ -133,13 +134,22 @@ function withConsulFields<T extends Findable>(instance: T, tags: readonly string
 function validated(service: FileService, agent: string, address: string): ValidService | Step {
   try {
     if (service.refusal) throw new RegistryError('validation_error', service.refusal);
-    const definition = parseService(service.body, agent, address);
+    const placed = inPreviewOfCommand(service.body, parseService(service.body, agent, address).meta);
+    const definition = parseService(placed, agent, address);
     const { body } = toRegistration(definition);
-    return { ...service, definition, entry: { given: {}, body, complete: validRegistration(body) } };
+    return { ...service, body: placed, definition, entry: { given: {}, body, complete: validRegistration(body) } };
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error;
     return failingStep(service, error.message);
   }
+}
+
+/** Works like `inOwnPreview` for the body of a request, whose keys can have any letter case. */
+function inPreviewOfCommand(body: FileService['body'], meta: ConsulDefinition['meta']): FileService['body'] {
+  const preview = previewOfCommand();
+  if (preview === undefined || environmentIn(meta) !== undefined) return body;
+  const key = Object.keys(body).find((each) => each.toLowerCase() === 'meta') ?? 'Meta';
+  return { ...body, [key]: { ...meta, [environmentKey]: preview } };
 }
 
 function failingStep(service: FileService, message: string): Step {

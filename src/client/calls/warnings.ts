@@ -1,6 +1,7 @@
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { printable, printableLines } from '../../shared/base/text/printable.ts';
-import type { RegistrationBody, RegistrationResult } from '../../shared/model/records.ts';
+import { emptyVariableProblem, sharedLockNotice } from '../../shared/model/own-preview.ts';
+import type { Environment, RegistrationBody, RegistrationResult } from '../../shared/model/records.ts';
 
 /** The texts that were logged last. Their number is limited, because they name services, and names can keep changing. */
 const reported = new RecentMap<string, true>(2_000);
@@ -12,11 +13,29 @@ export function warnOnce({ name, warnings = [] }: Pick<RegistrationResult, 'name
   }
 }
 
-/** Warns once if a client in an environment registers an instance without one, which could then serve production. */
+/**
+ * Warns once if a client in an environment registers an instance without one, which could then serve production.
+ * @param environment `''` if `MANIFEST_ENVIRONMENT` is empty
+ */
 export function warnWithoutEnvironment({ name, metadata }: RegistrationBody, environment: string | undefined): void {
-  if (!environment || metadata?.environment) return;
-  const text = `metadata.environment of service "${name}": The client is in ${environment}, but the instance has no environment, so clients of every environment can get it. Set metadata.environment, or register with serve.`;
-  warnFirst(text, 'ManifestRegistrationWarning');
+  if (environment === undefined || metadata?.environment) return;
+  const problem =
+    environment === ''
+      ? emptyVariableProblem
+      : `The client is in ${environment}, but the instance has no environment, so clients of every environment can get it. Set metadata.environment, or register with serve.`;
+  warnFirst(`metadata.environment of service "${name}": ${problem}`, 'ManifestRegistrationWarning');
+}
+
+export function noticeSharedLock(environment: Environment | undefined, ofLock: string | undefined): void {
+  const notice = sharedLockNotice(environment, ofLock);
+  if (notice) warnFirst(notice, 'ManifestEnvironmentWarning');
+}
+
+/** A view hides a refusal from its readers while it still has instances, so only the log shows it in time. */
+export function warnOfRefusedView(services: readonly string[] | undefined, error: Error, keepMs: number): void {
+  const subject = services ? `the lookup of ${services.join(', ')}` : 'a lookup';
+  const text = `The registry refuses ${subject}, so the client uses the last known instances for at most ${keepMs / 1_000} s. ${error.message}`;
+  warnFirst(printable(text), 'ManifestLookupWarning');
 }
 
 /** Logs a text once. It can be logged again only after at least 1,000 other texts. */

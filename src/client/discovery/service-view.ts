@@ -8,6 +8,7 @@ import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
+import { warnOfRefusedView } from '../calls/warnings.ts';
 import { visibilityIn } from '../calls/watch-position.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { AwaitedInstances } from './awaited-instances.ts';
@@ -429,7 +430,12 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #broken(error?: unknown): void {
     if (error !== undefined) this.#lastError = error;
     const now = this.#calls.facilities.monotonicMs();
-    if (isRefusal(error)) this.#refusal ??= { error, atMs: now };
+    if (isRefusal(error)) {
+      this.#refusal ??= { error, atMs: now };
+      // The next watch often succeeds with a new token, so a single refusal is not logged.
+      const isLasting = now - this.#refusal.atMs >= 2 * againMs || isWrongQuery(error);
+      if (isLasting && this.#revision !== null) warnOfRefusedView(this.#filter.services, error, this.#graceMs);
+    }
     // If the watch missed its regular progress event, the connection was probably lost as early as the last event.
     this.#staleSinceMs ??= now - this.#lastEventAtMs > progressMs ? this.#lastEventAtMs : now;
     if (this.#state === 'live') this.#turn('stale');
@@ -511,7 +517,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 }
 
 /** Returns whether a member has rejected the caller or the filter. A proxy's error page counts as an outage. */
-function isRefusal(error: unknown): boolean {
+function isRefusal(error: unknown): error is RegistryError {
   if (!(error instanceof RegistryError) || isForeign(error)) return false;
   return error.code === 'unauthorized' || error.code === 'forbidden' || isWrongQuery(error);
 }

@@ -1,6 +1,6 @@
 /** `clients/python/tests/test_long_outage.py` has the same cases for the Python client. */
 
-import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
 import type { InstanceRecord, WatchEvent } from '../../../src/shared/model/records.ts';
@@ -188,6 +188,23 @@ describe.each(protocols)('a view over %s', (protocol) => {
     expect(ids).toThrow(expect.objectContaining({ code: 'unauthorized' }));
     await recover(2, progress(2));
     expect(ids()).toEqual(['one']);
+  });
+
+  test('logs a lasting refusal once, and no refusal that ends at once', async () => {
+    const logged = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => logged.mockRestore());
+    const { clock, view, fail, recover } = await follow([...current(web), synced(1)]);
+    const refusal = new RegistryError('forbidden', `The token for ${protocol} was narrowed.`);
+    await fail(refusal);
+    await recover(2, progress(2));
+    expect(logged).not.toHaveBeenCalled();
+    await fail(refusal);
+    for (const minutes of [1, 2]) {
+      const earlier = view.lastError;
+      clock.skippedMs = minutes * minuteMs;
+      await until(() => view.lastError !== earlier);
+    }
+    expect(logged.mock.calls).toEqual([[expect.stringContaining('was narrowed'), 'ManifestLookupWarning']]);
   });
 
   test('never accepts the state of a member without a leader', async () => {

@@ -36,6 +36,7 @@ from .locks.lock_records import LockRecord
 from .locks.term import AsyncLead
 from .lookups import Lookup
 from .optional_fields import check_keywords, lists_optional_fields
+from .own_preview import notice_shared_lock
 from .records import (
     DependencyGraph,
     FigureHistory,
@@ -281,6 +282,7 @@ class ManifestClient(SyncManifestClient):
         on_lost: OnLost = None,
     ) -> AsyncLock:
         """See ``lock``; for ``async with``. A loss calls ``on_lost`` in the event loop, and cancels the body of the block."""
+        notice_shared_lock(self._environment, environment)
         return AsyncLock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     async def list_locks_async(

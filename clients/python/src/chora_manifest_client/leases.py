@@ -17,6 +17,7 @@ from . import arguments, fork_safety
 from .errors import LeaseMismatchError, ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnavailableError
 from .filters import query_of
 from .member import Request
+from .own_preview import EMPTY_VARIABLE_PROBLEM, in_own_preview
 from .recent_map import RecentMap
 from .records import ServiceRecord
 from .registry_calls import MIN_ATTEMPT_SECONDS, RegistryCalls
@@ -83,6 +84,7 @@ class Leases:
     """The instances that one client has registered. Thread safe, even in signal handlers."""
 
     def __init__(self, calls: RegistryCalls, environment: Optional[str] = None) -> None:
+        #: ``""`` if the client has no environment because ``MANIFEST_ENVIRONMENT`` is empty, as a template can leave it.
         self._environment = environment
         self.calls = calls
         #: The instance that the program has registered last. Failed calls by name are reported in its name.
@@ -114,6 +116,7 @@ class Leases:
             OutcomeUnknownError: ``details["instance_id"]`` is the id, which the caller may not know yet.
         """
         key = (name, instance_id)
+        body = in_own_preview(body, self._environment)
         with self.turn(name, instance_id):
             if last_lease_id is None:
                 body = self._with_handover(key, body)
@@ -155,11 +158,11 @@ class Leases:
             self.own_instance = {"name": name, "id": instance_id, **({"environment": environment} if environment else {})}
 
     def _warn_without_environment(self, name: str, body: bytes) -> None:
-        if self._environment and not json.loads(body).get("metadata", {}).get("environment"):
+        if self._environment is not None and not json.loads(body).get("metadata", {}).get("environment"):
             message = (
                 f"The client is in {self._environment}, but the instance has no environment, so clients of every "
                 "environment can get it. Set metadata.environment, or register with serve."
-            )
+            ) if self._environment else EMPTY_VARIABLE_PROBLEM
             _log_warnings(name, {"warnings": [{"field": "metadata.environment", "message": message}]})
 
     def _with_handover(self, key: _Key, body: bytes) -> bytes:

@@ -96,9 +96,9 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
                 ``MANIFEST_CA_FILE``, then the certificates of the system.
             ssl_context: your own TLS settings, instead of ``ca_file``.
             environment: a name such as ``production`` or ``pr-12-on-staging``. Lookups, caches and waits stay in it, and
-                ``serve`` registers in it. It applies neither to other registrations nor to locks. Default: the variable
-                ``MANIFEST_ENVIRONMENT``; ``""`` means all but the further ones. Tests can pass an ``Environment`` with time and
-                randomness instead.
+                ``serve`` registers in it. Other registrations use it only if it is a preview, and locks never do. Default: the
+                variable ``MANIFEST_ENVIRONMENT``; ``""`` means all but the further ones. Tests can pass an ``Environment`` with
+                time and randomness instead.
 
         Raises:
             ValidationError: ``field`` names the wrong argument.
@@ -122,7 +122,8 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             clock,
         )
         self._rotation = Rotation(clock.random)
-        self._leases = Leases(self._calls, self._environment)
+        is_variable_empty = os.environ.get("MANIFEST_ENVIRONMENT") == "" and setting == "MANIFEST_ENVIRONMENT"
+        self._leases = Leases(self._calls, "" if is_variable_empty else self._environment)
         fork_safety.watch(self)
 
     @lists_optional_fields

@@ -13,6 +13,7 @@ import type {
 import { isOnTree, isWrite } from '../../../shared/model/keys/transactions.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import type { Identity } from '../access/identity.ts';
+import { noticeSharedKeys } from '../access/shared-keys.ts';
 import { asRegistryError } from '../error-table.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { authorizeLocks } from './session-calls.ts';
@@ -68,6 +69,7 @@ export async function transact(
   );
   if (failures.length > 0) return { isApplied: false, failures };
   if (steps.length === 0) return { isApplied: true, entries: [] };
+  if (steps.some(isWrite)) noticeSharedKeys(services, caller.identity);
   const run = async () => {
     await authorizeLocks(services, steps, options, caller);
     return requireKeys(services).transact(steps, options);
