@@ -3,7 +3,6 @@
  * This file rewrites those spellings before any validation, so the limits on targets see the address that a probe reaches.
  */
 
-import { isIPv6 } from 'node:net';
 import { endpointOf } from '../model/endpoints.ts';
 
 /** The groups are the scheme with any credentials, the host with its port, and the rest. */
@@ -38,6 +37,6 @@ function respellHost(given: string): string | null {
   const withoutZone = given.includes(':') ? given.replace(/%[\w.%-]+$/, '') : given;
   // Consul reads the parts of an IPv4 address as decimal numbers, even if they have leading zeros.
   const host = withoutZone.replace(/(?<=^|:)\d+\.\d+\.\d+\.\d+$/, (ipv4) => ipv4.split('.').map(Number).join('.'));
-  if (isIPv6(host)) return `[${host}]`;
+  if (/^[\da-f:.]+$/i.test(host) && URL.parse(`http://[${host}]`)) return `[${host}]`;
   return /^[\w.-]+$/.test(host) ? host : null;
 }
