@@ -1,0 +1,200 @@
+/** What the TypeScript client and the commands do in a preview. `test_own_preview.py` has the cases for Python. */
+
+import { createServer } from 'node:http';
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
+import { ManifestClient } from '../../src/client/index.ts';
+import { directoryWith } from '../agent/config/directories.ts';
+import { run } from '../cli/command-line.ts';
+import { ScriptedMember } from '../cli/scripted-member.ts';
+import { type MemberApis, startMemberApis } from '../server/api/access/member-apis.ts';
+import { ask, hosting, succeed } from '../server/api/access/nodes/hosts.ts';
+
+const preview = 'pr-12-on-staging';
+let apis: MemberApis;
+
+beforeAll(async () => {
+  apis = await startMemberApis({}, 'write');
+  return () => apis.stop();
+});
+
+const body = (name: string, id: string, metadata?: object) => ({
+  name,
+  id,
+  version: '1.0.0',
+  interfaces: { TCP: '10.0.0.7:80' },
+  ...(metadata && { metadata: { ...metadata } }),
+});
+
+async function placesOf(name: string): Promise<Record<string, unknown>> {
+  const { value } = await apis.registry.getInstances(name, { include_environment: '*' });
+  return Object.fromEntries(value.map(({ id, metadata }) => [id, metadata.environment]));
+}
+
+/** Sets the variable, and returns a client and the warnings that it logs. */
+function programIn(variable: string | undefined, connect = () => new ManifestClient(apis.url)) {
+  vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
+  const warnings: string[] = [];
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((text) => void warnings.push(String(text)));
+  const client = connect();
+  onTestFinished(() => {
+    client.close();
+    spy.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  return { client, warnings };
+}
+
+function commandIn(variable: string | undefined, ...words: readonly string[]) {
+  // `run` restores the variable.
+  vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
+  const [command = '', ...rest] = words;
+  return run([command, '--url', apis.url, ...rest]);
+}
+
+test.each(['rest', 'grpc'])(
+  'each way to register over %s uses the preview, unless it names an environment',
+  async (name) => {
+    const connect = () => (name === 'rest' ? new ManifestClient(apis.url) : new GrpcClient(apis.grpcAddress));
+    const { client, warnings } = programIn('PR-12-on-staging', connect);
+    const given = body(name, 'once', { owner: 'ann' });
+    await client.register(given);
+    await client.register(body(name, 'named', { environment: 'staging' }));
+    await using kept = await client.keepRegistered(body(name, 'kept'));
+    await client.register(body(name, kept.id, { owner: 'bob' }));
+    const served = await client.serve({
+      name,
+      id: 'served',
+      version: '1.0.0',
+      server: createServer().listen(0),
+    });
+    expect(await placesOf(name)).toEqual({ once: preview, kept: preview, served: preview, named: 'staging' });
+    await served.stop();
+    expect(given.metadata).toEqual({ owner: 'ann' });
+    expect(warnings.filter((text) => text.includes('environment'))).toEqual([]);
+  },
+);
+
+test.each([
+  [undefined, undefined],
+  ['staging-qa', 'The client is in staging-qa, but the instance has no environment'],
+  ['', 'MANIFEST_ENVIRONMENT is empty'],
+])('with the variable %j, a registration is sent as it is given', async (variable, warning) => {
+  const member = await ScriptedMember.start(() => ({
+    body: { name: 'web', id: 'a', lease_id: 1, heartbeat_interval: 10 },
+  }));
+  onTestFinished(() => member.stop());
+  const { client, warnings } = programIn(variable, () => new ManifestClient(member.url, { discover: false }));
+  await client.register(body('unplaced', 'a'));
+  expect(member.requests.map((request) => request.body)).toEqual([body('unplaced', 'a')]);
+  expect(warnings).toEqual(warning ? [expect.stringContaining(warning)] : []);
+});
+
+test('register and apply use a preview from the variable, unless they are given an environment', async () => {
+  const flags = ['--version', '1.0.0', '--interface', 'CLI=cli', '--permanent'];
+  const entries = [{ name: 'cli', interfaces: { CLI: 'cli' } }, body('cli', 'in-file', { environment: 'staging' })];
+  const directory = directoryWith({
+    'own.json': entries,
+    'consul.hcl': 'service { name = "from-consul" port = 80 meta { team = "a" } }',
+  });
+  const outcomes = [
+    await commandIn(preview, 'register', 'cli', '--id', 'plain', ...flags),
+    await commandIn(preview, 'register', 'cli', '--id', 'named', '--environment', 'staging', ...flags),
+    await commandIn(preview, 'apply', `${directory}/own.json`),
+    await commandIn(preview, 'apply', `${directory}/consul.hcl`),
+  ];
+  for (const { code, err } of outcomes) expect([code, err]).toEqual([0, '']);
+  const wanted = { plain: preview, named: 'staging', [`cli-${preview}`]: preview, 'in-file': 'staging' };
+  expect(await placesOf('cli')).toEqual(wanted);
+  expect(Object.values(await placesOf('from-consul'))).toEqual([preview]);
+  expect((await commandIn(preview, 'apply', `${directory}/consul.hcl`)).out).toContain('unchanged');
+  expect((await commandIn('', 'register', 'cli', ...flags)).err).toContain('MANIFEST_ENVIRONMENT is empty');
+});
+
+test('a preview shares its locks, and gets one notice about that', async () => {
+  const { client, warnings } = programIn(preview);
+  await client.withLock('own', { environment: preview }, () => {});
+  expect(warnings).toEqual([]);
+  for (const name of ['migrate', 'report'])
+    await client.withLock(name, async () =>
+      expect(await client.locks({ name })).toEqual([expect.not.objectContaining({ environment: preview })]),
+    );
+  expect(warnings).toEqual([expect.stringContaining('shares its locks')]);
+  for (const variable of [preview, 'staging']) {
+    const { err } = await commandIn(variable, 'lock', 'migrate', '--', 'true');
+    expect(err.includes('shares its locks'), err).toBe(variable === preview);
+  }
+});
+
+test("a member logs one notice for a preview's token that writes keys", async () => {
+  const { secured } = apis;
+  for (const environment of [preview, 'staging']) {
+    const token = await secured.create(`keys-${environment}`, {
+      write: ['*'],
+      write_keys: ['a/'],
+      environments: [environment],
+    });
+    for (const key of ['one', 'two']) expect((await secured.ask(token, 'PUT', `/v1/kv/a/${key}`, {})).status).toBe(200);
+  }
+  expect(secured.lines.filter((line) => line.includes('writes keys'))).toEqual([expect.stringContaining(preview)]);
+});
+
+test('a nearly right key gets a warning that names the right key, and a right key gets none', async () => {
+  const nearlyRight = {
+    capitals: { MANIFEST_ENVIRONMENT: preview },
+    hyphen: { 'manifest-environment': preview },
+    mistyped: { manifest_enviroment: preview },
+    inherited: { MANIFEST_ENVIRONMENT: preview, environment: 'staging' },
+    empty: { manifest_environment: '' },
+  };
+  const right = {
+    proper: { manifest_environment: preview },
+    template: { manifest_environment: '', environment: 'production' },
+    repeated: { MANIFEST_ENVIRONMENT: 'staging', environment: 'staging' },
+    unrelated: { manifest_version: '2', manifest_envelope: 'a' },
+  };
+  const warned: string[] = [];
+  for (const [name, Meta] of Object.entries({ ...nearlyRight, ...right })) {
+    await succeed(apis.url, undefined, ['PUT', '/agent/service/register', { Name: `key-${name}`, Meta }]);
+    const { text } = await ask(apis.url, undefined, ['POST', '/services', body(`native-${name}`, 'a', Meta)]);
+    if (text.includes('Did you mean \\"environment\\"')) warned.push(name);
+  }
+  expect(warned).toEqual([...Object.keys(nearlyRight), 'proper']);
+  const node = { name: 'h1', address: '127.0.0.1', meta: { manifest_environment: preview }, version: '1.0.0' };
+  await succeed(apis.url, undefined, hosting('h1', null, { node }));
+
+  const { out } = await commandIn(undefined, 'doctor');
+  const ofMeta = out.split('\n').filter((line) => /\bmeta\b/.test(line));
+  const named = ofMeta
+    .join()
+    .match(/\bkey-\w+|native-proper|node h1/g)
+    ?.sort();
+  expect(named).toEqual([...Object.keys(nearlyRight).map((name) => `key-${name}`), 'native-proper', 'node h1'].sort());
+  expect(out).not.toContain('undefined');
+});
+
+test.each([
+  ['fix-crash-on-login-on-staging', 'has "-on-" only once'],
+  [`${preview}.or-base`, 'Only the label of a lookup'],
+])('the refusal of the name %s states the rule that it breaks', async (environment, rule) => {
+  await expect(apis.registry.register(body('web', 'a', { environment }))).rejects.toThrow(rule);
+});
+
+test.each([
+  ['some services', { write: ['seen'], read_services: ['seen'] }, true],
+  ['another preview', { write: ['*'], read_services: ['*'], environments: ['pr-99-on-staging'] }, true],
+  ['the whole preview', { write: ['*'], read_services: ['*'], environments: ['end-*-on-staging'] }, false],
+  ['everything', { write: ['*'] }, false],
+])('the clean-up with a token that reads %s warns exactly if instances remain', async (title, rights, remains) => {
+  const environment = 'end-1-on-staging';
+  for (const name of ['seen', 'unseen']) await apis.registry.register(body(name, 'a', { environment }));
+  const MANIFEST_AUTH_TOKEN = await apis.secured.create(title.replaceAll(' ', '-'), rights);
+  const words = ['deregister', '--environment', environment, '--all', '--url', apis.url];
+  const { code, err } = await run(words, { environment: { MANIFEST_AUTH_TOKEN } });
+  expect([code, err.includes('instances may remain'), 'a' in (await placesOf('unseen'))]).toEqual([
+    0,
+    remains,
+    remains,
+  ]);
+  expect(err).not.toContain('unseen');
+});
