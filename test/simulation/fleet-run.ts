@@ -10,6 +10,7 @@ import { live } from './fleet/live.ts';
 import { randomDay } from './fleet/random-day.ts';
 import { randomSecondDay } from './fleet/random-second-day.ts';
 import { randomThirdDay } from './fleet/random-third-day.ts';
+import { randomUnchangedDay } from './fleet/random-unchanged.ts';
 import { shorten } from './fleet/shorten.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
@@ -23,7 +24,9 @@ export class FleetRun {
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, { promises }: Scenario) {
     this.#world = world;
-    this.#days = [randomDay(random), randomSecondDay(random) ?? [], randomThirdDay(random) ?? []].flat();
+    this.#days = [randomDay, randomSecondDay, randomThirdDay, randomUnchangedDay].flatMap(
+      (write) => write(random) ?? [],
+    );
     this.#promises = promises;
   }
 

@@ -39,10 +39,14 @@ export async function serve(member: Member, method: string, target: string, body
   }
 }
 
+/** Returns what carries out the writes of Consul's API that a member gets from this node. */
+export function consulAgentAt({ registry }: Member, node: string): ConsulAgent {
+  return new ConsulAgent({ registry } as unknown as Services, registry.compat, node, {}, anybody as Permissions);
+}
+
 function resultOf(member: Member, method: string, target: string, body: unknown): Promise<unknown> {
   const { registry } = member;
-  const agentOf = (node: string) =>
-    new ConsulAgent({ registry } as unknown as Services, registry.compat, node, {}, anybody as Permissions);
+  const agentOf = (node: string) => consulAgentAt(member, node);
   if (target === '/v1/heartbeats') return registry.heartbeats(Object(body).instances, {});
   if (target === hostedPath) {
     const hosted = parseHostedInstance(body);

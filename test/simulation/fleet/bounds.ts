@@ -25,8 +25,9 @@ const probeMs = (checkPace.interval + checkPace.timeout) * 1_000;
 /** A process that answers again needs a probe, which may follow one that hangs, or a heartbeat and a registration. */
 const returnMs = 2 * probeMs + reportMs;
 
-/** Returns how long a working registry may take to notice any failure of the service. */
-export function noticeMsOf({ isHosted }: Service): number {
+/** Returns how long a working registry may take to notice any failure of the service. Without a check, it never does. */
+export function noticeMsOf({ isHosted, unchanged }: Service): number {
+  if (unchanged === 'none') return Infinity;
   return (isHosted ? agentSilenceMs : ttl.unhealthy_after * 1_000) + reportMs;
 }
 

@@ -35,6 +35,15 @@ export interface Service {
   /** It is 0 for a service without a minimum. */
   readonly minUp: number;
   readonly hasNewIds: boolean;
+  /**
+   * A program with this option registers through Consul's API with a new id at each start, and never deregisters. It has its
+   * `own` check, a `default` check and minimum from its agent, or `none`. With `health=probes`, it registers at a member.
+   */
+  readonly unchanged: 'own' | 'default' | 'none' | undefined;
+  /** Whether its agents have `one_id_per_address`. It is `one_id=yes` in the text. */
+  readonly hasOneId: boolean;
+  /** Whether the id of each process that has ended stays listed. */
+  readonly keepsEarlierIds: boolean;
   readonly hasLeader: boolean;
   /** Whether a wrapper sends the heartbeats from the moment at which the process is ready. */
   readonly isWrapped: boolean;
@@ -138,7 +147,10 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     isHosted: options.health === 'agent' || options.health === 'container',
     hosts: options.on?.split(',') ?? [],
     minUp: Number(options.min_up ?? 0),
-    hasNewIds: options.ids === 'new',
+    hasNewIds: options.ids === 'new' || options.unchanged !== undefined,
+    unchanged: options.unchanged as Service['unchanged'],
+    keepsEarlierIds: options.unchanged !== undefined && options.one_id !== 'yes',
+    hasOneId: options.one_id === 'yes',
     hasLeader: options.leader === 'yes',
     isWrapped: options.wrapped === 'yes',
     usesServe: options.serve === 'yes' || options.workers !== undefined,

@@ -12,7 +12,7 @@ import { LivingStay } from './promises/living-stay.ts';
 import { judgeAgreement } from './promises/members-agree.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
 import { judgeAgainstFormerGuard, judgeRollout } from './promises/release-finishes.ts';
-import { judgeWorkers } from './promises/workers-leave.ts';
+import { judgeDrainedIds, judgeWorkers } from './promises/workers-leave.ts';
 import type { Story } from './story.ts';
 import { startWitness } from './witness.ts';
 
@@ -43,9 +43,12 @@ async function liveOnce(given: Day, promises: readonly number[], withAlerts: boo
     const minimum = new MinimumKept(fleet);
     operators.onStop = (stop) => {
       minimum.judge(stop);
-      void judgeWorkers(fleet, stop);
+      void judgeWorkers(fleet, stop.place, 'a restart stops');
     };
-    operators.onDrain = (place, asked) => minimum.judgeDrain(place, asked);
+    operators.onDrain = (place, asked) => {
+      minimum.judgeDrain(place, asked);
+      if (place.service.unchanged) void judgeDrainedIds(fleet, place);
+    };
   }
   if (promises.includes(4)) judgeAgreement(fleet);
   operators.onRollout = (rollout) => {

@@ -10,6 +10,7 @@ import { HostLink } from './host-link.ts';
 import { connectOnHost, probeOnHost } from './probes.ts';
 import { serviceFileOf } from './registrations.ts';
 import type { Period } from './truth.ts';
+import { defaultsOf } from './unchanged-programs.ts';
 import type { Unit } from './unit.ts';
 
 /** A running agent must know the new address of its host after this time. */
@@ -57,7 +58,7 @@ export class Machine {
       this.agent.connectToEngine = (process) => this.engine.connect(process);
     this.agent.findAddress = () => this.address;
     this.agent.probe = async ({ serviceId, kind }) => {
-      const unit = this.units.find(({ place }) => place.service.label === serviceId);
+      const unit = this.units.find(({ place }) => place.service.label === serviceId.split(':')[0]);
       const { afterMs, result } = (kind === 'tcp' ? connectOnHost : probeOnHost)(unit?.place);
       await fleet.sleep(afterMs);
       return result;
@@ -186,10 +187,12 @@ export class Machine {
 
   #config(): HostConfig {
     const hosted = this.units.filter(({ place, isEnabled }) => isEnabled && place.service.health === 'agent');
+    const inFiles = hosted.filter(({ place }) => !place.service.unchanged);
     return {
       ...{ nodeName: this.name, address: this.address, nodeMeta: {}, datacenter: null, tokens: {} },
       allowsScripts: false,
-      services: hosted.map(({ place, program }) => serviceFileOf(place.service, program)),
+      serviceDefaults: this.#fleet.day.services.flatMap(defaultsOf),
+      services: inFiles.map(({ place, program }) => serviceFileOf(place.service, program)),
       checks: [],
     };
   }

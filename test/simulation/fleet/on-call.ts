@@ -9,6 +9,7 @@ import { CallsClaimed } from './promises/calls-claimed.ts';
 import { CauseTrue } from './promises/cause-true.ts';
 import { FactsTrue } from './promises/facts-true.ts';
 import { TroubleReported } from './promises/trouble-reported.ts';
+import { judgeUnchecked } from './promises/unchecked-admitted.ts';
 import { WhyComplete } from './promises/why-complete.ts';
 import { WitnessesHeard } from './promises/witnesses-heard.ts';
 import { lookEveryMs, readMetrics, readReports, reportsText, truthText } from './reports.ts';
@@ -84,6 +85,7 @@ export class OnCall {
     const capacity = meter.measure();
     const breaches = story.breaches.length;
     if (trouble) why.judge(capacity, reports);
+    if (trouble) judgeUnchecked(this.#fleet, service, reports);
     if (noticedUntilMs(truth, service) > 0) {
       trouble?.judge(look, capacity, reports);
       cause?.judge(capacity, reports);

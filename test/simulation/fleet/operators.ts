@@ -10,6 +10,7 @@ import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
 import { balancerIp } from './registrations.ts';
 import type { Place, Program, Spell } from './truth.ts';
+import { consulIdOf } from './unchanged-programs.ts';
 import type { Unit } from './unit.ts';
 
 const rebootMs = 20_000;
@@ -103,8 +104,8 @@ export class Operators {
     }
     await this.#fleet.sleep(forMs);
     place.end('drained');
-    // The drained worker may be gone, while its server still runs.
-    const listed = place.service.workers > 1 ? unit.key : key;
+    // The drained id may be gone, while its server still runs or a new id has taken the drain.
+    const listed = place.service.workers > 1 || place.service.hasOneId ? unit.key : key;
     if (await this.#client.setMaintenance({ ...listed, draining: false }).catch(expectRefusal)) place.close(asked);
     place.end('drained');
   }
@@ -113,10 +114,17 @@ export class Operators {
   async maintain(unit: Unit, forMs: number): Promise<void> {
     const { place, machine } = unit;
     if (!place.service.isHosted) return this.drain(unit, forMs);
-    const enable = async (isOn: boolean) =>
-      (await machine.agent.put(`service/maintenance/${place.service.label}?enable=${isOn}`)) === 200;
+    const currentId = () => (place.service.unchanged ? consulIdOf(place, place.ids.length) : place.service.label);
+    const firstId = currentId();
+    const enable = async (isOn: boolean) => {
+      const id = place.service.hasOneId ? currentId() : firstId;
+      return (await machine.agent.put(`service/maintenance/${id}?enable=${isOn}`)) === 200;
+    };
     const asked = place.begin('drain');
-    if ((await enable(true)) && place.answers) place.begin('drained');
+    const isGranted = await enable(true);
+    if (isGranted && place.service.unchanged) this.onDrain(place, asked);
+    if (isGranted && place.answers) place.begin('drained');
+    if (!isGranted && place.service.unchanged) return void place.spells.delete(asked);
     await this.#fleet.sleep(forMs);
     place.end('drained');
     if (await enable(false)) place.close(asked);

@@ -4,6 +4,7 @@ import type { Fleet } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import { nextIdOf, registrationOf } from './registrations.ts';
 import type { Ending, HiddenFault, Place, Program } from './truth.ts';
+import { nextUnchangedIdOf, registerUnchanged } from './unchanged-programs.ts';
 import { startCalls } from './witness.ts';
 import { end, FurtherWorkers, farewellMs, type Worker } from './workers.ts';
 
@@ -12,6 +13,9 @@ const restartPauseMs = 4_000;
 
 /** A process notices within this time that the dependency that it uses fails, or works again. */
 const useEveryMs = 500;
+
+/** An unchanged program waits this long for the response to its registration. */
+const requestMs = 3_000;
 
 const phases = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung', 'stopped', 'power'] as const;
 
@@ -61,8 +65,9 @@ export class Unit {
   start(): void {
     if (this.#life || !this.isEnabled || !this.machine.isOn) return;
     const { startMs, livesMs, isWrapped, answers } = this.program;
-    const registersWhenReady = this.place.service.health === 'heartbeats' && !isWrapped;
-    const id = this.place.service.health === 'pods' ? this.#fleet.kubernetes.run(this.place) : nextIdOf(this.place);
+    const { health, unchanged = 'own' } = this.place.service;
+    const registersWhenReady = (health === 'heartbeats' && !isWrapped) || unchanged !== 'own';
+    const id = this.#takeId();
     const spawn = () => this.machine.spawn();
     const life: Life = { ...spawn(), id, further: new FurtherWorkers(this.place.service.workers - 1, spawn) };
     const after = (delayMs: number, work: () => void) =>
@@ -105,7 +110,7 @@ export class Unit {
     this.#enter(process.isPaused && !isSupervised ? 'killed' : how);
     this.machine.engine.end(this.place, how);
     this.place.end('drained', 'warning');
-    if (this.place.has('stopped') && this.place.service.health === 'probes')
+    if (this.place.has('stopped') && this.place.service.health === 'probes' && !this.place.service.unchanged)
       client.deregister(this.key).catch(expectRefusal);
     end(life, how);
     further.end(how);
@@ -174,6 +179,12 @@ export class Unit {
     this.machine.writeFiles();
   }
 
+  #takeId(): string {
+    const { health, unchanged } = this.place.service;
+    if (health === 'pods') return this.#fleet.kubernetes.run(this.place);
+    return unchanged ? nextUnchangedIdOf(this.place) : nextIdOf(this.place);
+  }
+
   #endUnwantedStop(): void {
     this.isForgotten = false;
     this.place.end('unwanted', 'forgotten');
@@ -191,10 +202,19 @@ export class Unit {
     life.further.register((worker, number) => void this.#register(worker, nextIdOf(this.place, number), primary));
   }
 
+  async #registerUnchanged(worker: Worker, number: number): Promise<void> {
+    while (this.#life === worker) {
+      // An agent or a member that is killed leaves the request without a response.
+      if (await Promise.race([registerUnchanged(this.#fleet, this, number), this.#fleet.sleep(requestMs)])) return;
+      await this.#fleet.sleep(1_000);
+    }
+  }
+
   async #register(worker: Worker, id: string, primary: string): Promise<void> {
     const { service, ids } = this.place;
     const { client } = worker;
     ids.push(id);
+    if (service.unchanged) return this.#registerUnchanged(worker, ids.length);
     if (service.isHosted || service.health === 'pods') return;
     const body = registrationOf(service, id, this.machine.address, this.program, primary);
     if (service.health === 'probes') {

@@ -48,7 +48,9 @@ function evidenceInRegistration({ compat, checks = [], metadata }: Registration)
 function evidenceInRecord(record: InstanceRecord): Evidence | undefined {
   const [ofAgent, ...reported] = record.checks ?? [];
   const node = ofAgent?.id === agentCheckId ? nodeNameOf(record) : undefined;
-  const mayHaveTtlCheck = reported.some((check) => check.timeout === ttlCheckTimeout && !isDefaultCheck(check));
+  const mayHaveTtlCheck = reported.some(
+    (check) => check.timeout === ttlCheckTimeout && !check.of_node && !isDefaultCheck(check),
+  );
   return node === undefined || mayHaveTtlCheck ? undefined : [node, record.metadata[checkTargetsKey]];
 }
 

@@ -68,9 +68,9 @@ export class MinimumKept {
   /** The guard lets everybody drain an instance that has failed, or that drains already. */
   #isSurelyInUse(place: Place, asked: Spell): boolean {
     const { truth } = this.#fleet;
-    const { health, usesServe } = place.service;
+    const { health, usesServe, unchanged } = place.service;
     const traces = tracesAt(truth, place, asked.fromMs);
-    const harmless = health === 'heartbeats' && usesServe ? replacements : [];
+    const harmless = (health === 'heartbeats' && usesServe) || unchanged === 'none' ? replacements : [];
     const isRegistered = place.since(asked.fromMs - registeredMs, deaths).length === 0;
     return isRegistered && traces.filter((kind) => !harmless.includes(kind)).join() === 'drain';
   }

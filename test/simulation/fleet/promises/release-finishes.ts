@@ -63,8 +63,8 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   );
 }
 
-/** Up to this feature level, the guard counts registrations. */
-const formerLevel = 13;
+/** The guard counts registrations up to feature level 13, and each id of an unchanged program up to level 14. */
+const formerLevelOf = ({ services }: Day): number => (services.some(({ unchanged }) => unchanged) ? 14 : 13);
 
 /**
  * No disturbance excuses a rollout that the former guard would have let finish without breaking the minimum.
@@ -77,6 +77,7 @@ export async function judgeAgainstFormerGuard(
 ): Promise<void> {
   const stalled = [...story.rollouts].filter(([, hasSucceeded]) => !hasSucceeded);
   if (stalled.length === 0 || day.featureLevel !== undefined) return;
+  const formerLevel = formerLevelOf(day);
   const { rollouts, breaches } = await live({ ...day, featureLevel: formerLevel });
   const wasSafe = !breaches.some(({ check }) => check.endsWith('-below-minimum') && !check.includes('drain'));
   for (const [atMs] of stalled) {

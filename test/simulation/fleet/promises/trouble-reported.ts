@@ -65,9 +65,10 @@ export class TroubleReported {
       // Only some interfaces give traffic to an instance with a warning, so it may count or not.
       const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length;
       const count = verdict?.serving ?? 0;
-      // Reports count registrations, and a killed worker stays listed within its bound.
-      const { workers } = this.#service;
-      const isTrue = count >= least * workers && (workers > 1 || count <= serving.length);
+      // Reports count registrations. A killed worker stays listed within its bound, and an earlier id stays for ever.
+      const { workers, keepsEarlierIds } = this.#service;
+      const most = keepsEarlierIds ? serving.flatMap(({ ids }) => ids).length : serving.length;
+      const isTrue = count >= least * workers && (workers > 1 || count <= most);
       story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
     }
   }
@@ -83,20 +84,18 @@ export class TroubleReported {
   }
 
   /** The count must show a loss whatever has caused it, and must show no loss of an instance that never was usual. */
-  #judgeCount({ serving, changing, usual }: Capacity, { verdict, why }: Reports): void {
+  #judgeCount({ places, serving, changing, usual }: Capacity, { verdict, why }: Reports): void {
     const { story } = this.#fleet;
     const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
     const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
-    if (changing.length === 0)
-      story.expect(
-        '4-invented-loss',
-        stated <= usual.most * this.#service.workers,
-        `${states}, which is at most ${usual.most * this.#service.workers}`,
-      );
+    const { workers, hasNewIds, keepsEarlierIds } = this.#service;
+    const most = keepsEarlierIds ? places.flatMap(({ ids }) => ids).length : usual.most * workers;
+    if (changing.length === 0) story.expect('4-invented-loss', stated <= most, `${states}, which is at most ${most}`);
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;
     // Within its bound, a dead process still counts beside a successor with a new id, so only the vacancy shows the loss.
-    const mayCountTwice = this.#service.hasNewIds && changing.length > 0 && stated === 0;
+    // The earlier id of an unchanged program has no such bound.
+    const mayCountTwice = hasNewIds && (changing.length > 0 || keepsEarlierIds) && stated === 0;
     const isCounted =
       (stated >= usual.least || mayCountTwice) && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
     story.expect('4-loss-unstated', isCounted, `${states}, although it lacks ${lacking} of ${usual.least}`);
