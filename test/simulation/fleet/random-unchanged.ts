@@ -46,10 +46,7 @@ export function randomUnchanged(random: SimulatedRandom): string {
     `${rolloutSecond - 3 - random.integer(4)}s ${replace()}`,
     `${rolloutSecond + random.integer(20)}s ${random.pick([`kill-agent ${random.pick(hosts)} for=3`, 'kill-members 1 for=3'])}`,
   ].filter(() => random.chance(0.3));
-  const ofNeighbour = [
-    `service api ${neighbour} on=${hosts} min_up=1`,
-    `22s roll-out api ${hosts} wait=45`,
-  ];
+  const ofNeighbour = [`service api ${neighbour} on=${hosts} min_up=1`, `22s roll-out api ${hosts} wait=45`];
   return inOrder([
     `fleet members=${random.pick([1, 1, 1, 3])} hosts=${hosts.length}`,
     `service web ${kind} on=${hosts} min_up=${minUp}`,
