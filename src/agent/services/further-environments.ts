@@ -1,5 +1,6 @@
 /** Keeps the services of separate environments and previews from taking the place or the calls of other services. */
 
+import { environmentKeyProblems } from '../../shared/model/consul/environment-keys.ts';
 import { environmentIn, standardEnvironmentIn } from '../../shared/model/consul/meta.ts';
 import {
   displacesPreview,
@@ -13,6 +14,7 @@ import type { MemberRequest } from '../member-link.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
+import type { HostLog } from './problems.ts';
 import type { Slot } from './slot.ts';
 
 /**
@@ -27,6 +29,26 @@ export function withRoomFor(inventory: Inventory, { id, meta }: OwnedService): I
   const refusal = refusalOfMove(listed, from, to);
   if (refusal) throw environmentRefusalError(refusal);
   return displacesPreview(from, to) ? inventory.withoutService(id) : inventory;
+}
+
+/** Whether a change replaces the service of a preview by one with the same name and id outside the previews. */
+export function takesIdOfPreview(inventory: Inventory, id: string, changed: (before: Inventory) => Inventory): boolean {
+  const listed = inventory.service(id);
+  if (!listed) return false;
+  try {
+    const next = changed(inventory).service(id);
+    return next?.name === listed.name && displacesPreview(environmentIn(listed.meta), environmentIn(next.meta));
+  } catch {
+    // The error could describe a service that the caller may not see.
+    return false;
+  }
+}
+
+/** Logs the keys that set no environment, because Consul's API cannot warn the program. A repeated registration logs nothing. */
+export function logEnvironmentKeys(log: HostLog, before?: OwnedService, after?: OwnedService): void {
+  const known = environmentKeyProblems(before?.meta ?? {});
+  for (const cause of environmentKeyProblems(after?.meta ?? {}))
+    if (!known.includes(cause)) log.warn({ id: after?.id, cause }, 'a service has a mistake in its meta');
 }
 
 /** An older member ignores `Meta.manifest_environment`, and would give the service the calls of other environments. */
