@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Secured, startSecured } from '../../server/security/secured.ts';
+import { configOf } from '../config/directories.ts';
 import { inFile, TestHost } from './test-host.ts';
 
 const preview = 'pr-12-on-staging';
@@ -26,6 +27,43 @@ test("a program in a preview gives way to staging's service, and cannot replace 
     expect(response).toMatchObject({ status: 400, body: expect.stringContaining('is listed in staging') });
   }
   expect(await host.atMember('health/service/web?tag=staging')).toHaveLength(1);
+});
+
+test("a token for staging takes an id from a preview's token, but only if a member allows its registration", async () => {
+  const tokenFor = (environment: string) =>
+    member.create(environment, { write: ['site'], environments: [environment] });
+  const [ofPreview, ofStaging] = [await tokenFor(preview), await tokenFor('staging')];
+  const host = await new TestHost(member).start();
+  const register = (environment: string, token: string) =>
+    host.put('service/register', serviceIn(environment, 'site'), token);
+  const environments = async () => [
+    (await host.get('service/web')).Meta.manifest_environment,
+    (await host.atMember(`agent/services?hosted=${host.config.nodeName}`)).web.Meta.manifest_environment,
+  ];
+  expect(await register(preview, ofPreview)).toBe(200);
+  expect([await register('production', ofStaging), await register(preview, ofStaging)]).toEqual([403, 403]);
+  expect(await host.put('service/deregister/web', undefined, ofStaging)).toBe(403);
+  host.member = null;
+  expect(await register('staging', ofStaging)).toBeGreaterThan(400);
+  host.member = member;
+  await host.pass(10);
+  expect(await environments()).toEqual([preview, preview]);
+  expect([await register('staging', ofStaging), await register(preview, ofPreview)]).toEqual([200, 403]);
+  await host.pass(10);
+  expect(await environments()).toEqual(['staging', 'staging']);
+});
+
+test('a nearly right key of the environment is logged once, and is accepted', async () => {
+  const host = await new TestHost(member).start();
+  for (const Meta of [
+    { manifest_environment: 'staging' },
+    { MANIFEST_ENVIRONMENT: preview },
+    { MANIFEST_ENVIRONMENT: preview },
+  ])
+    expect(await host.put('service/register', { Name: 'keys', Meta })).toBe(200);
+  expect(host.warnings).toEqual(['a service has a mistake in its meta']);
+  const { warnings } = await configOf({ 'a.hcl': `node_meta { rack = "a", manifest_environment = "${preview}" }` });
+  expect(warnings).toMatchObject([{ text: expect.stringContaining('in the meta of each service') }]);
 });
 
 test('a service in a preview is not sent to members that would ignore its environment', async () => {
