@@ -29,6 +29,8 @@ const shutdownMs = 120_000;
 
 const labelOf = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
+const canHoldUpNode = (record: InstanceRecord): boolean => isNodeInstance(record) || !isPreview(environmentOf(record));
+
 const lastRevisionOf = (records: readonly InstanceRecord[]): number =>
   Math.max(0, ...records.map(({ revision }) => revision));
 
@@ -145,7 +147,9 @@ export class NodeTarget implements RestartTarget {
     await refuseSelfRegistered(this.#restart.client, this.#node, this.#restart.request);
     const records = await this.#read();
     this.#newcomers = this.#newcomersAmong(records);
-    return this.#covered(records).every(({ draining }) => draining);
+    return this.#covered(records)
+      .filter(canHoldUpNode)
+      .every(({ draining }) => draining);
   }
 
   async isNeeded(): Promise<boolean> {
@@ -197,7 +201,7 @@ export class NodeTarget implements RestartTarget {
 
   /** The instances that must return. A preview is not awaited, nor is an instance that was out of use or broken before. */
   get #awaited(): readonly InstanceRecord[] {
-    const needed = this.#before.filter((each) => isNodeInstance(each) || !isPreview(environmentOf(each)));
+    const needed = this.#before.filter(canHoldUpNode);
     return needed.filter((each) => this.#isRepair || (!each.draining && each.status !== 'unhealthy'));
   }
 
