@@ -2,6 +2,7 @@
 
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { otherIdsOf } from '../../shared/model/drains/processes.ts';
 import { apartFrom, serverOf } from '../../shared/model/drains/servers.ts';
 import { endpointOf } from '../../shared/model/endpoints.ts';
 import { checkTargetsKey } from '../../shared/model/nodes/hosted.ts';
@@ -56,16 +57,33 @@ export function findLookalikes(own: InstanceRecord, instances: readonly Instance
   );
 }
 
-/** @throws CommandError if the process of `own` may keep its traffic under another id. That id may also be a peer. */
+const byAge = (one: InstanceRecord, other: InstanceRecord): readonly [older: InstanceRecord, newer: InstanceRecord] =>
+  one.lease_id < other.lease_id ? [one, other] : [other, one];
+
+/** Returns another id under which the process of `own` may keep its traffic. That id may also be a peer. */
+function findSecondId(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord | undefined {
+  return apartFrom(own, instances).find(
+    (other) => other.id !== own.id && !other.draining && mayBeOneProcess(...byAge(own, other)),
+  );
+}
+
+const secondIdText = (own: InstanceRecord, other: InstanceRecord): string =>
+  `${labelOf(other)} has the same address as ${labelOf(own)} and is not drained`;
+
+/** Returns the warning for a plain drain that has left a second id in use, and otherwise `null`. */
+export function secondIdWarningOf(own: InstanceRecord, instances: readonly InstanceRecord[]): string | null {
+  const other = findSecondId(own, instances) ?? otherIdsOf(own, instances).find(({ draining }) => !draining);
+  return other ? `${secondIdText(own, other)}. If both ids are one process, drain that id too` : null;
+}
+
+/** @throws CommandError if the process of `own` may keep its traffic under another id */
 export function refuseSecondId(own: InstanceRecord, instances: readonly InstanceRecord[], request: DrainRequest): void {
-  if (request.force) return;
-  for (const other of apartFrom(own, instances)) {
-    const [older, newer] = own.lease_id < other.lease_id ? [own, other] : [other, own];
-    if (other.id === own.id || other.draining || !mayBeOneProcess(older, newer)) continue;
-    throw new CommandError(
-      `${labelOf(other)} has the same address as ${labelOf(own)} and is not drained, so the command may stop a process that has traffic`,
-      exitCodes.tooFewInstances,
-      `if both ids are one process, run "chora-manifest deregister ${shellWord(labelOf(older))}", and restart it with the id ${newer.id}. If they are two processes, give each one heartbeats or a check of its own host, or add --force, which also ignores min_up`,
-    );
-  }
+  const other = request.force ? undefined : findSecondId(own, instances);
+  if (!other) return;
+  const [older, newer] = byAge(own, other);
+  throw new CommandError(
+    `${secondIdText(own, other)}, so the command may stop a process that has traffic`,
+    exitCodes.tooFewInstances,
+    `if both ids are one process, run "chora-manifest deregister ${shellWord(labelOf(older))}", and restart it with the id ${newer.id}. If they are two processes, give each one heartbeats or a check of its own host, or add --force, which also ignores min_up`,
+  );
 }

@@ -19,6 +19,7 @@ import { type DrainFlags, type DrainPlan, parsePlan } from '../../drain/plan.ts'
 import { answersConnections, refusesConnections } from '../../drain/ports.ts';
 import type { DrainContext } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
+import { secondIdWarningOf } from '../../drain/second-id.ts';
 import { refuseSelfRegistered } from '../../drain/self-registered.ts';
 import { findHeir } from '../../drain/succession.ts';
 import { hasCode } from '../../drain/target.ts';
@@ -143,7 +144,7 @@ async function changeInstance(call: Call, key: InstanceKey, io: CommandIo): Prom
     ? await takeTurn(() => drainInstance(client, update, surroundings), patience, surroundings)
     : await client.setMaintenance(update);
   await call.print(result, `${name}/${id} ${describe(result)}`);
-  if (result.draining) await warnIfLast(client, name, id, io);
+  if (result.draining) await warnOfEffects(client, name, id, io);
 }
 
 /** `refuseSelfRegistered` can protect only the programs that the token sees. */
@@ -189,18 +190,19 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
   }
 }
 
-async function warnIfLast(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
+async function warnOfEffects(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
   const [all, overview] = await Promise.all([
     client.getInstances(name),
     client.overview().catch(unlessBeyondReadLimit),
   ]);
   const { verdict, unserved } = overview?.problems.find(({ service }) => service === name) ?? {};
-  const environment = all.find((each) => each.id === id)?.metadata.environment;
+  const own = all.find((each) => each.id === id);
+  const environment = own?.metadata.environment;
   // A further environment shares no callers with the others.
   const instances = all.filter(({ metadata }) =>
     isFurther(environment) ? metadata.environment === environment : !isFurther(metadata.environment),
   );
-  const warnings: (string | null)[] = [];
+  const warnings = [own?.draining ? secondIdWarningOf(own, all) : null];
   if (verdict) {
     warnings.push(drainWarningOf(name, verdict, environment));
   } else if (chosenRecords(instances, 'clients')[0]?.draining) {

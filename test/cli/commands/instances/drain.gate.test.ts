@@ -30,6 +30,15 @@ it('drains an instance until it is undone, and lists it last', async () => {
   expect(await statuses()).toEqual(['billing-1  up', 'billing-2  up']);
 });
 
+it('warns if another id without heartbeats keeps the address in use', async () => {
+  const atAddress = ['--version', '1.0.0', '--interface', 'REST=http://orders', '--permanent', '--url', registry.url];
+  for (const id of ['earlier', 'current']) await run(['register', 'orders', '--id', id, ...atAddress]);
+  expect(await drain('orders', 'current')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('orders/earlier has the same address as orders/current and is not drained'),
+  });
+});
+
 /** The gate installs it. */
 const hasJq = process.env.CI === 'true' || spawnSync('jq', ['--version']).status === 0;
 
