@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
+import type { Finding } from '../../../src/shared/model/advice/findings.ts';
 import { Cluster, type ClusterOptions, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call } from '../../harness/rest.ts';
@@ -74,13 +75,36 @@ describe.skipIf(lacksEnvoy)('Envoy', () => {
     await command({ directory }, ...words, '--url', url);
 
     // Only the ports differ from the manual.
-    const [port = 0] = await freePorts(1);
-    const bootstrap = documented.bootstrap.replace(/(?<=port_value: )\d+/g, (given) =>
-      String(given === '10000' ? port : Number(given) - 8_500 + basePort),
-    );
-    const envoy = await startEnvoy({ directory }, bootstrap, port);
-    onTestFinished(envoy.close);
-    await reaches(envoy, 'web', ['a'], true);
+    const start = async (text: string) => {
+      const [port = 0] = await freePorts(1);
+      const moved = (given: string) => String(given === '10000' ? port : Number(given) - 8_500 + basePort);
+      const envoy = await startEnvoy({ directory }, text.replace(/(?<=port_value: )\d+/g, moved), port);
+      onTestFinished(envoy.close);
+      return envoy;
+    };
+    await reaches(await start(documented.bootstrap), 'web', ['a'], true);
+
+    // Two members have an Envoy with the same mistake, and doctor asks the third member first.
+    const mistaken = documented.bootstrap.replace('web#REST', 'web');
+    for (const given of ['8512', '8522']) await start(mistaken.replace(/85\d2/g, given));
+    const membersWithWarning = async () => {
+      const { findings } = (await call(url, 'GET', '/v1/cluster')).body;
+      return (findings as Finding[]).find(({ message }) => message === documented.warning)?.members;
+    };
+    await expect.poll(membersWithWarning, { timeout: timeoutMs }).toEqual(['node-2', 'node-3']);
+    // A busy machine can cause other findings, and then doctor fails.
+    const output = await command({ directory }, 'doctor', '--url', url).catch(({ stdout }) => stdout);
+    expect(output.match(/.*xDS.*/g).map((row: string) => row.split(/ {2,}/))).toEqual([
+      ['xds', 'warning', documented.warning],
+    ]);
+  });
+
+  test('logs the advice to use ADS if a cluster has its own stream of endpoints', async () => {
+    const api_config_source = { api_type: 'GRPC', grpc_services: [{ envoy_grpc: { cluster_name: 'manifest' } }] };
+    const eds_config = { api_config_source, initial_fetch_timeout: '0.1s' };
+    const own = { name: 'web', type: 'EDS', eds_cluster_config: { service_name: 'web#REST', eds_config } };
+    const envoy = await startEnvoyWith(await startMember(), [own]);
+    await expect.poll(envoy.readLog, { timeout: timeoutMs }).toContain('each cluster "eds_config: { ads: {} }"');
   });
 
   test('reaches a REST service on a secured cluster with the bootstrap of the manual', async () => {

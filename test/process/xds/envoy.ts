@@ -17,7 +17,8 @@ const envoyPath = process.env.TEST_ENVOY ?? '';
 
 export const lacksEnvoy = isMissing([envoyPath], 'Set TEST_ENVOY to the path of Envoy.');
 
-const section = /\n## Envoy\n.*?\n## /s.exec(readFileSync('docs/xds.md', 'utf8'))?.[0] ?? '';
+const page = readFileSync('docs/xds.md', 'utf8');
+const section = /\n## Envoy\n.*?\n## /s.exec(page)?.[0] ?? '';
 const [bootstrap = '', token = '', securedMembers = ''] = [...section.matchAll(/```yaml\n(.*?)```/gs)].map(
   ([, text]) => text,
 );
@@ -27,6 +28,8 @@ export const documented = {
   bootstrap,
   token,
   securedMembers,
+  /** The warning of `doctor` for a `service_name` without its interface. */
+  warning: /^xds +warning +(.*)/m.exec(page)?.[1],
   /** The arguments of the command that registers an instance. */
   registration: /npx chora-manifest (register .*)/.exec(section)?.[1] ?? '',
 };
@@ -49,6 +52,10 @@ export async function startRestBackend(id: string, givenPort?: number): Promise<
   return { id, address: `http://127.0.0.1:${port}`, kill: () => server.close().closeAllConnections() };
 }
 
+export interface RunningEnvoy extends Caller {
+  readLog(): string;
+}
+
 /**
  * Starts Envoy in the cluster's directory, and waits until it listens on the port.
  * The caller sends the name of Envoy's cluster in the header `x-cluster`.
@@ -57,7 +64,7 @@ export async function startEnvoy(
   { directory }: Pick<Cluster, 'directory'>,
   text: string,
   port: number,
-): Promise<Caller> {
+): Promise<RunningEnvoy> {
   const file = join(directory, `envoy-${randomUUID()}.yaml`);
   writeFileSync(file, text);
   const flags = ['--config-path', file, '--concurrency', '1', '--disable-hot-restart', '--log-level', 'warn'];
@@ -86,6 +93,7 @@ export async function startEnvoy(
   };
   return {
     sampleSize: 40,
+    readLog: () => log,
     call: (name, count) => Promise.all(Array.from({ length: count }, () => outcomeOf(name))),
     close,
   };
@@ -102,7 +110,7 @@ export async function startPlainEnvoy(
   cluster: Cluster,
   clusters: readonly object[],
   { dynamic_resources: dynamic, cluster_manager, metadata }: Additions = {},
-): Promise<Caller> {
+): Promise<RunningEnvoy> {
   const [port = 0] = await freePorts(1);
   const { node, dynamic_resources, static_resources } = parse(bootstrap);
   const [listener] = static_resources.listeners;

@@ -89,10 +89,9 @@ export class GrpcServer {
     }
     // The path is shortened: with HPACK, a few bytes can refer to a long path, and repeating it in each response would
     // fill the memory.
-    const problem = `The server does not implement the method ${path.slice(0, maxPathCharacters)}`;
+    const details = `The server does not implement the method ${path.slice(0, maxPathCharacters)}`;
     const advice = [...this.#advice].find(([packageName]) => path.startsWith(`/${packageName}.`))?.[1];
-    const details = advice === undefined ? problem : `${problem}. ${advice}`;
-    return this.#methods.get(path) ?? { code: grpcStatus.UNIMPLEMENTED, details };
+    return this.#methods.get(path) ?? { code: grpcStatus.UNIMPLEMENTED, details, advice };
   }
 
   accept(socket: Socket): void {

@@ -9,6 +9,8 @@ const statusOk: FieldLine = { name: 'grpc-status', value: '0' };
 export interface CallStatus {
   readonly code: number;
   readonly details?: string;
+  /** A sentence after the details. It is sent unencoded, which Envoy needs for its log, so it must be ASCII without `%`. */
+  readonly advice?: string | undefined;
   /** Additional trailers. They are sent unchecked, so they must be valid HTTP/2 fields. */
   readonly fields?: readonly FieldLine[];
 }
@@ -33,9 +35,10 @@ export function fieldsOf(metadata: Metadata): FieldLine[] {
   return fields;
 }
 
-export function trailersOf({ code, details = '', fields = [] }: CallStatus): FieldLine[] {
+export function trailersOf({ code, details = '', advice, fields = [] }: CallStatus): FieldLine[] {
   if (code === grpcStatus.OK) return [statusOk, ...fields];
-  const message = encodeURI(Buffer.from(details).toString());
+  const encoded = encodeURI(Buffer.from(details).toString());
+  const message = advice === undefined ? encoded : `${encoded}. ${advice}`;
   return [{ name: 'grpc-status', value: String(code) }, { name: 'grpc-message', value: message }, ...fields];
 }
 
