@@ -1,6 +1,6 @@
 /** A preview raises no alarm, so the overview omits its failures. `status --environment` reads them for one preview. */
 
-import { isCrashReason, readReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { isUnplannedRemoval } from '../../projections/views/facts/preview-loss.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
 import type { Environment } from '../../shared/model/records.ts';
 import { stateText } from '../../shared/model/verdict.ts';
@@ -22,9 +22,7 @@ export async function readPreviewNotes(
     member.history({ environment, since, types: ['deregistered', 'expired'], grouped: true }, options),
   ]);
   const own = catalog.value.services;
-  const failed = history.value.changes.flatMap(({ type, reason, record }) =>
-    type === 'expired' || isCrashReason(readReason(reason)) ? record.name : [],
-  );
+  const failed = history.value.changes.flatMap((change) => (isUnplannedRemoval(change) ? change.record.name : []));
   const gone = [...new Set(failed)].filter((service) => own.every(({ name }) => name !== service));
   const notes: ServiceNote[] = [];
   for (const service of gone.slice(0, maxLosses)) {

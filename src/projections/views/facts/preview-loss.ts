@@ -1,10 +1,12 @@
 /** A preview that loses its last instance of a service falls back to its base. Its tests may then pass on the wrong code. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
+import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
 import { isCrash } from '../why/losses.ts';
 import { removalClauseOf, timeOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact } from './scene.ts';
@@ -12,13 +14,19 @@ import { aboutInstances, type FoundFact } from './scene.ts';
 /** The search for the last event of a preview gives up after this many events of other environments. */
 const maxSkippedEvents = 5_000;
 
+/** Whether an instance has crashed, expired or lost its id. A clean stop is the normal end of a preview. */
+export function isUnplannedRemoval({ type, reason }: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
+  if (type !== 'deregistered') return type === 'expired';
+  return reason === lostIdReason || isCrashReason(readReason(reason));
+}
+
 /** Whether a caller in a preview gets the verdict of another environment. */
 export function fallsBack(reached: EnvironmentVerdict, environment: string | undefined): boolean {
   return isPreview(environment) && reached.environment !== environment;
 }
 
 /**
- * Returns a fact if the last instance of a service in a preview has crashed or expired. A clean stop is the end of a preview.
+ * Returns a fact if the last instance of a service in a preview has left without being stopped.
  * @param events the events of the service, with the latest first
  * @param reached the verdict that callers in the preview now get
  */
@@ -32,7 +40,7 @@ export function* findingPreviewLoss(
   for (const event of events) {
     if (slice.isOver()) yield;
     if (eventHeaderOf(event).instance.registration.metadata.environment === preview)
-      return isCrash(event) || event.type === 'expired' ? describeLoss(event, reached) : undefined;
+      return isUnplannedRemoval(event) ? describeLoss(event, reached) : undefined;
     if (--left === 0) break;
   }
   return undefined;

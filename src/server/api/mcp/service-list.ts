@@ -1,10 +1,11 @@
 /** This file builds the pages of `list_services`: first the services with a problem, then the others, each part by name. */
 
 import { unlessBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
+import { isNotChecked } from '../../../shared/model/checks/not-checked.ts';
 import type { ServiceHealth } from '../../../shared/model/dependencies.ts';
 import type { ProblemKind } from '../../../shared/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../../shared/model/queries/cursor.ts';
-import type { Metadata } from '../../../shared/model/records.ts';
+import type { InstanceRecord, Metadata } from '../../../shared/model/records.ts';
 import { localDatacenter } from '../../../shared/model/regions/datacenters.ts';
 import type { CatalogQuery, InstanceFilter } from '../../../shared/model/service.ts';
 import { isTakenAsUp } from '../../../shared/model/traffic.ts';
@@ -74,6 +75,7 @@ async function pageOf(
   const services = page.map(({ lastMetadata = {}, copyAge: _, verdict, instances_unhealthy, ...row }) => ({
     ...row,
     ...verdictBeside(row.status, verdict, { name: row.service, instances_unhealthy }),
+    ...(!verdict && lacksChecks(records.get(row.service)) && { not_checked: true }),
     description: cut(descriptionIn(records.get(row.service)?.metadata ?? lastMetadata), maxDescriptionCharacters),
   }));
   return {
@@ -82,6 +84,11 @@ async function pageOf(
     next_cursor: last && cursorAfter({ name: last.service, id: last.problem ? amongProblems : '' }),
     ...(rows.length === 0 && query.owner !== undefined && (await ownerHint(reader, query.owner))),
   };
+}
+
+/** A limited reader gets no verdict, so one instance of the service must show whether it is checked. */
+function lacksChecks(record: InstanceRecord | undefined): boolean {
+  return record !== undefined && isNotChecked(record);
 }
 
 /** Returns whether the query calls the local region by its name. Only a read of another region has a `copy_age`. */

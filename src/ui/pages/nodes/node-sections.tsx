@@ -1,4 +1,5 @@
 import type { CheckStatus } from '../../../shared/model/checks/checks.ts';
+import { isNotChecked, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../shared/model/records.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
@@ -68,6 +69,7 @@ function ServiceRow({ node, instance, summary }: ServiceRowProps) {
   const own = checks.filter((check) => !node.record.checks?.some((each) => each.id === check.id));
   const verdict = summary && shownVerdict(verdictOfService(summary));
   const calls = shownCalls(instance, summary?.verdict);
+  const serving = isNotChecked(instance) ? notChecked : 'serving';
   const obstacles = [draining && 'draining', status !== 'up' && status].filter(Boolean);
   return (
     <tr>
@@ -80,7 +82,7 @@ function ServiceRow({ node, instance, summary }: ServiceRowProps) {
       </td>
       <td>
         <p class={status === 'unhealthy' ? 'warn' : calls?.colour}>
-          {isServing(instance) ? (calls?.text ?? 'serving') : obstacles.join(', ')}
+          {isServing(instance) ? (calls?.text ?? serving) : obstacles.join(', ')}
         </p>
         {/* A silent agent reports no results, so its last ones say nothing about the present. */}
         {(node.isSilent ? [] : own).map((check) => (

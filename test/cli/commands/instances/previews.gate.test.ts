@@ -124,6 +124,16 @@ test('why and status of a preview first say that its instance crashed, and that 
   expect(await print(`status --environment ${preview}`)).not.toContain('crash');
 });
 
+test('status of a preview says that it has lost its id to the base', async () => {
+  const { client, start, print } = await startStaging();
+  const { name, id } = await start('billing', preview);
+  const interfaces = { TCP: '10.0.0.2:80' };
+  await client.register({ name, id, version: '1.0.0', interfaces, metadata: { environment: 'staging' } });
+  expect(await print(`status --environment ${preview}`)).toMatch(
+    /^billing lost its last instance .* the same id.* now reach staging/,
+  );
+});
+
 test('the history shows the environments beside a preview, and no line groups several', async () => {
   const { registry, start, print } = await startStaging();
   const others = ['production', 'pr-13-on-staging', preview] as const;
