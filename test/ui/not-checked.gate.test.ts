@@ -21,6 +21,8 @@ describeInBrowser('a service that nothing checks', () => {
     await page.locator('.related').getByText('none declared').first().waitFor();
     await expectAccessible(page);
 
+    await page.getByRole('navigation').getByRole('link', { name: 'Services' }).click();
+    await page.getByRole('heading', { name: 'No problem is known, but 1 service is not checked.' }).waitFor();
     await page.getByRole('navigation').getByRole('link', { name: 'Graph' }).first().click();
     await page.getByRole('heading', { name: /services declare no dependencies/ }).waitFor();
   });

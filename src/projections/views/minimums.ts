@@ -7,6 +7,7 @@ import { assumedEnvironment, type Environment } from '../../shared/model/records
 import type { EnvironmentVerdict } from '../../shared/model/verdict.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { isGone, type Roster } from '../roster/roster.ts';
+import { findSurplusIds } from './verdict/surplus-ids.ts';
 import { counted, listOf } from './why/sentences.ts';
 
 /** Returns `undefined` if the service has no minimum, or can spare a server. */
@@ -20,8 +21,7 @@ export function* describingMinimum(
   if (!minimum) return undefined;
   const { size, leaving } = yield* sizingDrain(service, environment ?? assumedEnvironment, minimum);
   const isBlocked = size - leaving < minimum && service?.declaresMinimum;
-  const which = service?.clashingSpellings() ? 'that count for one of its names' : 'without a warning';
-  const warned = counting < verdict.serving ? `, and has ${counting} ${which}` : '';
+  const warned = counting < verdict.serving ? `, and has ${counting}${explainCount(service)}` : '';
   const together = isBlocked && size > minimum ? `, and the ${leaving} workers of a server leave together` : '';
   const needs = `${name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}${warned}${together}`;
   if (!isBlocked) return counting < minimum ? `${needs}.` : undefined;
@@ -37,6 +37,12 @@ export function* describingMinimum(
   return `${needs}, which blocks every drain. ${advice}`;
 }
 
+/** Says why fewer instances count than serve, in words that follow the number. */
+function explainCount(service: ListedService | undefined): string {
+  if (service?.clashingSpellings()) return ' that count for one of its names';
+  return findSurplusIds(service).size > 0 ? ' (the ids of one process count once)' : ' without a warning';
+}
+
 /**
  * Counts the listed instances of an environment, and those that leave with the smallest drain. It stops as soon as that
  * drain certainly leaves the minimum.
@@ -46,11 +52,12 @@ function* sizingDrain(
   environment: Environment,
   minimum: number,
 ): Sliced<{ readonly size: number; readonly leaving: number }> {
+  const surplus = findSurplusIds(service);
   const workers = new Map<string, number>();
   let [size, leaving] = [0, Number.POSITIVE_INFINITY];
   for (const instance of service?.headers() ?? []) {
     if (slice.isOver()) yield;
-    if (environmentOf(instance) !== environment) continue;
+    if (environmentOf(instance) !== environment || surplus.has(instance.registration.id)) continue;
     const server = leaving > 1 ? serverOf(instance) : undefined;
     if (server === undefined) leaving = 1;
     else workers.set(server, (workers.get(server) ?? 0) + 1);

@@ -241,7 +241,10 @@ export function namedEnvironmentOf({ environment, environment_assumed }: Environ
 export function verdictIn(verdict: Verdict, environment: string | undefined): Verdict {
   if (environment === undefined) return verdict;
   const [found] = reachedAmong(verdictsOf(verdict), environment, namedEnvironmentOf);
-  return found ?? { ...notRunning, environment: environment as Environment };
+  if (found) return found;
+  // Outside the previews, a service that runs only in them has the verdict of one that has never run.
+  const runsOnlyInPreviews = !isPreview(environment) && verdictsOutsidePreviews(verdict).length === 0;
+  return runsOnlyInPreviews ? notRunning : { ...notRunning, environment: environment as Environment };
 }
 
 /**
@@ -288,9 +291,10 @@ function remarkOnChecks({ state, serving, not_checked }: EnvironmentVerdict): st
   return not_checked < serving ? ` (${not_checked} of ${serving} ${notChecked})` : ` (${notChecked})`;
 }
 
-/** Returns whether the words of a verdict are about only one of the service's environments. */
-export function namesEnvironment({ state, others = [] }: Verdict): boolean {
-  return state !== 'up' && others.some((each) => each.state !== state);
+/** Returns whether the words of a verdict are about only one of the service's environments. A preview changes no words on the others. */
+export function namesEnvironment({ state, environment, others = [] }: Verdict): boolean {
+  const compared = isPreview(environment) ? others : others.filter((each) => !isPreview(each.environment));
+  return state !== 'up' && compared.some((each) => each.state !== state);
 }
 
 /** Returns a failure in a few words, such as "billing-2 crashed (exit code 7)". The reason is a client's text. */

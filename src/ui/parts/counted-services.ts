@@ -1,3 +1,4 @@
+import { type NotChecked, notChecked } from '../../shared/model/checks/not-checked.ts';
 import type { Overview } from '../../shared/model/overview.ts';
 import { counted } from './words.ts';
 
@@ -11,4 +12,9 @@ export function numberOfServices({ services, problems }: Overview): number {
 
 export function countedServices(overview: Overview): string {
   return counted(numberOfServices(overview), 'service');
+}
+
+/** This headline replaces "All services are up." while the registry cannot know that. */
+export function notCheckedHeadline({ services_total: total }: NotChecked): string {
+  return `No problem is known, but ${counted(total, 'service is', 'services are')} ${notChecked}.`;
 }

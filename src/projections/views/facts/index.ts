@@ -22,6 +22,7 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import { graceMs, lapseMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
+import { isInPastOf } from '../preview-boundary.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
@@ -57,12 +58,11 @@ export class Facts {
    * @param events the events of the service with the oldest first, if the caller has more of them than the memory holds
    */
   *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<FoundFact[]> {
-    const known = events ?? (yield* this.#readingEvents(service));
     const all: FoundFact[] = [];
     for (const [at, each] of verdictsOf(verdict).entries()) {
       // A service can have a hundred previews, and none of them explains its alarm.
       if (verdict.needs_attention && isPreview(each.environment)) continue;
-      const own = yield* this.#listingIn(yield* this.#preparing(service, each, known));
+      const own = yield* this.#listingIn(yield* this.#preparing(service, each, events));
       const where = each.environment ? `In ${each.environment}` : 'Without an environment';
       const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);
       if (isStated) own.unshift({ kind: 'environment', subject: service, text: `${where}, it is ${stateText(each)}.` });
@@ -76,7 +76,7 @@ export class Facts {
     const facts: FoundFact[] = [];
     for (const service of beginnings.length > 0 ? services : []) {
       const verdict = verdictFor(own, yield* this.#verdicts.judgingOnce(service));
-      const scene = yield* this.#preparing(service, verdict, yield* this.#readingEvents(service));
+      const scene = yield* this.#preparing(service, verdict);
       facts.push(...(yield* findingForeignChanges(scene, beginnings)));
     }
     return facts;
@@ -84,7 +84,7 @@ export class Facts {
 
   /** Returns whether instances have left the environment of a verdict for another one, and nothing has replaced them. */
   *findingMoveAway(service: string, verdict: EnvironmentVerdict): Sliced<boolean> {
-    return yield* findingMoveAway(yield* this.#preparing(service, verdict, yield* this.#readingEvents(service)));
+    return yield* findingMoveAway(yield* this.#preparing(service, verdict));
   }
 
   *#listingIn(scene: Scene): Sliced<FoundFact[]> {
@@ -109,16 +109,20 @@ export class Facts {
     return facts.sort((one, other) => serviceFactKinds.indexOf(one.kind) - serviceFactKinds.indexOf(other.kind));
   }
 
-  *#readingEvents(service: string): Sliced<RegistryEvent[]> {
+  *#readingEvents(service: string, environment: string | undefined): Sliced<RegistryEvent[]> {
     const events: RegistryEvent[] = [];
     for (const event of this.#records.history.ofService(service)) {
       if (slice.isOver()) yield;
-      if (concernsRosters(eventHeaderOf(event)) && events.push(event) === maxEvents) break;
+      if (isInPastOf(environment, event) && concernsRosters(eventHeaderOf(event)) && events.push(event) === maxEvents)
+        break;
     }
     return events.reverse();
   }
 
-  *#preparing(service: string, verdict: EnvironmentVerdict, all: readonly RegistryEvent[]): Sliced<Scene> {
+  *#preparing(service: string, verdict: EnvironmentVerdict, known?: readonly RegistryEvent[]): Sliced<Scene> {
+    const { environment } = verdict;
+    const all =
+      known?.filter((event) => isInPastOf(environment, event)) ?? (yield* this.#readingEvents(service, environment));
     const { catalog, rosters, nowMs } = this.#records;
     const listed = catalog.service(service);
     const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());

@@ -39,12 +39,16 @@ export function* describingLosses(
 ): Sliced<FoundFact[]> {
   const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
   const rest: Loss[] = [];
+  let hasDrain = false;
   // Failures come before planned work, because they may not all get a sentence.
   const ordered = current.toSorted((one, other) => Number(isFailureKind(other.kind)) - Number(isFailureKind(one.kind)));
   for (const [at, loss] of [...ordered, ...earlier.toReversed()].entries()) {
     if (slice.isOver(longStep / 4)) yield;
     const key = reasonKeyOf(loss, sources);
-    if (!groups.has(key) && groups.size < maxReasons) groups.set(key, { now: [], before: [] });
+    // An operator must end a drain, so the first drain gets a sentence however many failures there are.
+    const hasRoom = groups.size < maxReasons + Number(loss.kind === 'drain' && !hasDrain);
+    if (!groups.has(key) && hasRoom) groups.set(key, { now: [], before: [] });
+    hasDrain ||= loss.kind === 'drain';
     if (at < current.length) (groups.get(key)?.now ?? rest).push(loss);
     else groups.get(key)?.before.push(loss);
   }

@@ -17,6 +17,7 @@ import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 import { isRowNotChecked } from './not-checked.ts';
+import { findSurplusIds } from './surplus-ids.ts';
 
 export interface Tally {
   serving: number;
@@ -107,7 +108,8 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
   if (known) return known;
   const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
-  const tightest = yield* findingTightest(service);
+  const surplus = findSurplusIds(service);
+  const tightest = yield* findingTightest(service, surplus);
   for (const instance of service.headers()) {
     const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
@@ -120,7 +122,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
       plain.add(tally);
       if (standingOf(instance).serves) tally.serving++;
-    } else count(instance, tally, tightest);
+    } else count(instance, tally, tightest, surplus);
     if (slice.isOver()) yield;
   }
   for (const [environment, tally] of tallies) {
@@ -137,7 +139,7 @@ type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined
 type Minimum = Pick<Tally, 'minUp' | 'counting'>;
 
 /** Returns for each environment the spelling with the fewest spare instances. The verdict states the minimum of that one. */
-function* findingTightest(service: ListedService): Sliced<Tightest> {
+function* findingTightest(service: ListedService, surplus: ReadonlySet<string>): Sliced<Tightest> {
   if (!service.declaresMinimum || !service.clashingSpellings()) return undefined;
   const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined; size: number }>();
   for (const instance of service.headers()) {
@@ -146,7 +148,7 @@ function* findingTightest(service: ListedService): Sliced<Tightest> {
     const group = groups.get(key) ?? { environment, spelling, minUp: 0, counting: 0, size: 0 };
     groups.set(key, group);
     group.size++;
-    countForMinimum(instance, group);
+    countForMinimum(instance, group, surplus);
     if (slice.isOver()) yield;
   }
   const spareOf = ({ counting, minUp }: Minimum): number => counting - minUp;
@@ -160,16 +162,17 @@ function* findingTightest(service: ListedService): Sliced<Tightest> {
   return new Map(guarded.map((group) => [group.environment, group]));
 }
 
-function countForMinimum(instance: Row, minimum: Minimum): void {
+function countForMinimum(instance: Row, minimum: Minimum, surplus: ReadonlySet<string>): void {
   const { serves, countsTowardsMinimum } = standingOf(instance);
   minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
+  if (surplus.has(instance.registration.id)) return;
   if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))
     minimum.counting++;
 }
 
-function count(instance: Row, tally: Tally, tightest: Tightest): void {
+function count(instance: Row, tally: Tally, tightest: Tightest, surplus: ReadonlySet<string>): void {
   const only = tightest?.get(environmentOf(instance));
-  if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally);
+  if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally, surplus);
   const { registration, maintenance } = instance;
   const { name, id, middle, end } = registration;
   if (tally.minUp > 0) tally.mayHaveWorkers ||= end.includes(serverKey) || middle.includes(serverKey);

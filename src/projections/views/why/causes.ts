@@ -1,7 +1,8 @@
 import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Cause } from '../../../shared/model/causes/explanation.ts';
-import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import { readReason, writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
+import { listOwnChecks } from '../../../shared/model/checks/not-checked.ts';
 import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
@@ -57,7 +58,13 @@ export function ownCauseOf(
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
   const ofNode = nodeClauseOf(loss);
   const suspect = gap && !outlastedGrace(loss, gap, clusterEvents) ? gap : undefined;
-  return { cause: ofNode ? 'node' : causeOfKind[kind], clause: ofNode ?? clauseOf(loss), gap: suspect };
+  return { cause: ofNode ? 'node' : findCause(loss), clause: ofNode ?? clauseOf(loss), gap: suspect };
+}
+
+/** Nobody has stopped an id that a new one has replaced. The service was down until the new id passed its check. */
+function findCause({ kind, event, instance }: Loss): Cause | undefined {
+  if (kind !== 'stop' || readReason(event?.reason)?.kind !== 'replaced-by-new-id') return causeOfKind[kind];
+  return listOwnChecks(instance.registration).length > 0 ? 'check' : undefined;
 }
 
 /** Describes what was recorded about instances and their node, without a guess. */

@@ -6,6 +6,7 @@ import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import { isInPastOf } from '../preview-boundary.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { continuesDrain, earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
@@ -127,7 +128,10 @@ function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced
   const { kind, event, instance } = loss;
   if (kind !== 'drain' || !event || !continuesDrain(event)) return loss;
   const begins = (each: RegistryEvent): boolean =>
-    each.revision < event.revision && !!each.instance.maintenance?.draining && !continuesDrain(each);
+    each.revision < event.revision &&
+    isInPastOf(instance.registration.metadata.environment, each) &&
+    !!each.instance.maintenance?.draining &&
+    !continuesDrain(each);
   const isAtSameTime = (each: RegistryEvent): boolean => each.atMs === instance.maintenance?.drainedAtMs;
   const isOwn = (each: RegistryEvent): boolean => each.instance.registration.id === instance.registration.id;
   const beginning =

@@ -42,6 +42,8 @@ interface Fields {
   'container-killed-or-stopped': object;
   'container-changed': object;
   'containers-disabled': object;
+  /** The program has registered with a new id, and nothing shows how its earlier process ended. */
+  'replaced-by-new-id': object;
   'no-heartbeat': object;
   'mass-silence': object;
   'agent-silent': { node: string };
@@ -115,6 +117,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   'container-killed-or-stopped': fixed('the container was killed, or its stop timed out'),
   'container-changed': fixed('the container no longer defines this service'),
   'containers-disabled': fixed('the agent was started without --containers'),
+  'replaced-by-new-id': fixed('a new id has taken its address'),
   'no-heartbeat': fixed('no heartbeat'),
   'mass-silence': fixed('most hosts fell silent together'),
   'agent-silent': worded(({ node }) => silenceText(node), /^the agent of (?<node>.+) stopped sending heartbeats$/),

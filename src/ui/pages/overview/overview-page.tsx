@@ -10,7 +10,7 @@ import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/clu
 import { lastContactOf, MemberName } from '../../parts/cluster/member-name.tsx';
 import { NoLeader } from '../../parts/cluster/no-leader.tsx';
 import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
-import { countedServices } from '../../parts/counted-services.ts';
+import { countedServices, notCheckedHeadline } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
@@ -139,9 +139,7 @@ function Statement({ status, overview }: HeadlineProps) {
   if (overview.node_problems) return <NodeAttention overview={overview} />;
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
-  const notChecked = overview.not_checked?.services_total;
-  if (notChecked)
-    return `No problem is known, but ${counted(notChecked, 'service')} ${notChecked === 1 ? 'is' : 'are'} not checked.`;
+  if (overview.not_checked) return notCheckedHeadline(overview.not_checked);
   // After a new cluster began, or with a short history, the registry can have missed failures.
   const isComplete = hasLeader.value && replacedClusters.value === 0 && !overview.failures_known_since;
   return isComplete && instances > 0 ? 'All services are up.' : 'No problem is known.';

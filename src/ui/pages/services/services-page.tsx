@@ -8,7 +8,7 @@ import { verdictsOf } from '../../../shared/model/verdict.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
-import { countedServices, numberOfServices } from '../../parts/counted-services.ts';
+import { countedServices, notCheckedHeadline, numberOfServices } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
@@ -234,6 +234,7 @@ function Headline({ overview }: { readonly overview: Overview }) {
     if (hasAdvice(status)) return <ClusterAttention />;
     // Unknown instances have not reported since a restart of the cluster.
     if (unknown > 0) return servingSentence(overview, hasLeader.value);
+    if (overview.not_checked) return notCheckedHeadline(overview.not_checked);
     return overview.failures_known_since ? 'No problem is known.' : `All services ${are} up.`;
   };
   return (

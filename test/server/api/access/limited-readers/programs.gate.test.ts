@@ -84,7 +84,12 @@ describe('MCP', () => {
   test('lists a service that runs only in a preview, as the catalog does', async () => {
     await cluster.apis.registry.register(placed('beta', 'a', 'pr-1-on-staging', { description: 'New' }));
     const { ask: use } = await connect(await cluster.apis.secured.create('previews', { read_services: ['beta'] }));
-    expect((await use('list_services')).services).toContainEqual({ service: 'beta', status: 'up', description: 'New' });
+    expect((await use('list_services')).services).toContainEqual({
+      service: 'beta',
+      status: 'up',
+      not_checked: true,
+      description: 'New',
+    });
   });
 
   test.each(['url', 'gateway'] as const)('serves these tools and the resources at the %s', async (base) => {
