@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import type { CheckRecord } from '../../src/shared/model/checks/checks.ts';
 import { nodeKey } from '../../src/shared/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import type { ActionKind } from '../../src/ui/pages/service/actions/actions.ts';
@@ -84,4 +85,12 @@ it('drains all workers of a server, but deregisters only one', () => {
   expect(effectsOf({ kind: 'drain', instance: one }, [one, other], 100)[0]?.text).toContain('All 2 workers');
   expect(warningsOf('drain', one, other)).toContain('This is the last instance of billing.');
   expect(warningsOf('deregister', one, other)).toEqual([]);
+});
+
+it('drains all ids of a process together', () => {
+  const checks = [{ id: 'serfHealth', type: 'ttl', status: 'passing' } as CheckRecord];
+  const fields = { metadata: { [nodeKey]: 'web-4' }, permanent: true, lease_id: 1, checks };
+  const [one, other] = [instanceWith('a', fields), instanceWith('b', fields)];
+  expect(effectsOf({ kind: 'drain', instance: one }, [one, other], 100)[0]?.text).toContain('All 2 ids');
+  expect(warningsOf('drain', one, other)).toContain('This is the last instance of billing.');
 });

@@ -1,7 +1,8 @@
 import { needsHeartbeats } from '../../../../shared/model/checks/checks.ts';
 import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/model/drains/guard.ts';
+import { otherIdsOf } from '../../../../shared/model/drains/processes.ts';
 import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
-import { apartFrom, workersOf } from '../../../../shared/model/drains/servers.ts';
+import { workersOf } from '../../../../shared/model/drains/servers.ts';
 import { endpointsOf } from '../../../../shared/model/endpoints.ts';
 import { electionOf } from '../../../../shared/model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../shared/model/maintenance.ts';
@@ -64,13 +65,15 @@ function effectsOfLeaving(
   listed: readonly InstanceRecord[],
 ): readonly Effect[] {
   const workers = workersOf(instance, listed);
-  const [leaving, others] =
-    kind === 'drain' ? [[instance, ...workers], apartFrom(instance, listed)] : [[instance], listed];
+  const beside = [...workers, ...otherIdsOf(instance, listed)];
+  const leaving = kind === 'drain' ? [instance, ...beside] : [instance];
+  const others = listed.filter((each) => !leaving.includes(each));
+  const parts = workers.length > 0 ? 'workers of this server' : 'ids of this process';
   const after = kind === 'drain' ? [...others, ...leaving.map((each) => ({ ...each, draining: true }))] : others;
   return [
-    ...(leaving.length > 1 ? [{ text: `All ${leaving.length} workers of this server drain together.` }] : []),
+    ...(leaving.length > 1 ? [{ text: `All ${leaving.length} ${parts} drain together.` }] : []),
     // The guard takes all workers of a server away, so it says nothing about the deregistration of one.
-    ...(kind === 'drain' || !workers.some(isServing) ? minimumAfter(kind, instance, listed) : []),
+    ...(kind === 'drain' || !beside.some(isServing) ? minimumAfter(kind, instance, listed) : []),
     ...remainderOf(instance, others),
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
