@@ -8,7 +8,7 @@ import { run } from '../../command-line.ts';
 /** These commands read no services, or they change the instance or the lock that their arguments name. */
 const others =
   `dev apply update drain import sources regions nodes agent mcp xds-bootstrap doctor serve join gateway member
-  snapshot recover secret token whoami audit ca completion sync setup`.split(/\s+/);
+  snapshot recover secret token whoami audit ca completion sync setup previews`.split(/\s+/);
 
 test('each command that reads services accepts --environment', async () => {
   const silent = { write() {}, writeError() {}, watchReader() {}, readInput: () => new Uint8Array() };
