@@ -343,7 +343,11 @@ export class InstanceTarget implements RestartTarget {
 
   #newIdText(instances: readonly InstanceRecord[]): string {
     if (this.#state.phase === 'waiting') return '';
-    const added = instances.find(({ id }) => id !== this.#key.id && !this.#turn.idsBefore.has(id));
+    // A crash loop leaves an id of the same process at each start.
+    const known = this.#latest ? findLookalikes(this.#latest, instances) : [];
+    const added = instances.find(
+      (each) => each.id !== this.#key.id && !this.#turn.idsBefore.has(each.id) && !known.includes(each),
+    );
     if (!added) return '';
     return `. If it has returned as ${added.id}, give it a fixed id: a new id is recognised only at the same address`;
   }
