@@ -1,5 +1,6 @@
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 
 /** The project's own directory. */
 export const projectDirectory = fileURLToPath(new URL('../../', import.meta.url));
@@ -59,4 +60,15 @@ export function outputOf(child: ChildProcessWithoutNullStreams, what: string): P
       else reject(new Error(`${what} ended with ${signal ?? code}:\n${output}\n${complaints}`));
     });
   });
+}
+
+/** Returns a Python that can import these modules. Debian installs its packages only for its own Python. */
+export async function findPythonWith(modules: string): Promise<string> {
+  for (const python of [program, '/usr/bin/python3']) {
+    const found = await promisify(execFile)(python, ['-c', `import ${modules}`]).catch(() => null);
+    if (found) return python;
+  }
+  throw new Error(
+    `Python cannot import ${modules}. On Debian: apt-get install python3-fastapi python3-flask python3-uvicorn python3-httpx`,
+  );
 }

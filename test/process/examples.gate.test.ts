@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { npmEnvironment } from '../harness/npm-environment.ts';
-import { projectDirectory } from '../harness/python.ts';
+import { findPythonWith, projectDirectory } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { linkPackages } from './linked-packages.ts';
 
@@ -83,7 +83,7 @@ test.each([
   ['fastapi_service.py', 'fastapi, uvicorn'],
   ['flask_service.py', 'flask'],
 ])('%s', async (file, modules) => {
-  await runExample(await pythonWith(modules), file, 'greeter', greetsOverRest);
+  await runExample(await findPythonWith(modules), file, 'greeter', greetsOverRest);
 });
 
 test('fastapi_service.py in a TestClient, which starts it outside the main thread', async (context) => {
@@ -93,7 +93,7 @@ from fastapi_service import app
 with TestClient(app) as client:
     print(client.get("/greet/Ada").json()["greeting"])
 `;
-  const python = await pythonWith('fastapi, uvicorn, httpx').catch((error: Error) => context.skip(error.message));
+  const python = await findPythonWith('fastapi, uvicorn, httpx').catch((error: Error) => context.skip(error.message));
   const env = {
     ...process.env,
     MANIFEST_URL: registry.url(0),
@@ -152,14 +152,4 @@ async function installFromNpm(): Promise<string | null> {
   }
   linkPackages(directory);
   return null;
-}
-
-async function pythonWith(modules: string): Promise<string> {
-  for (const python of [process.env.PYTHON ?? 'python3', '/usr/bin/python3']) {
-    const found = await run(python, ['-c', `import ${modules}`]).catch(() => null);
-    if (found) return python;
-  }
-  throw new Error(
-    `Python cannot import ${modules}. On Debian: apt-get install python3-fastapi python3-flask python3-uvicorn python3-httpx`,
-  );
 }

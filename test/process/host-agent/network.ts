@@ -13,7 +13,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { onTestFailed, onTestFinished } from 'vitest';
+import { onTestFailed, onTestFinished, type TestContext } from 'vitest';
 
 const namespaces = ['--net', '--uts', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const PATH = '/usr/sbin:/usr/bin:/sbin:/bin';
@@ -147,16 +147,19 @@ export class Host {
   }
 }
 
+/** A concurrent test must use the hooks of its own context, because the global ones do not know which test calls them. */
+export type TestHooks = Pick<TestContext, 'onTestFinished' | 'onTestFailed'>;
+
 export class Network {
   readonly #directory = mkdtempSync(join(tmpdir(), 'manifest-hosts-'));
   readonly #switch = new Host('switch', '', join(this.#directory, 'switch'));
   readonly #hosts: Host[] = [];
 
   /** The network lasts until the test ends. If the test fails, the end of each program's output is printed. */
-  static async open(): Promise<Network> {
+  static async open(hooks: TestHooks = { onTestFinished, onTestFailed }): Promise<Network> {
     const network = new Network();
-    onTestFinished(() => network.#close());
-    onTestFailed(() => network.#printOutputs());
+    hooks.onTestFinished(() => network.#close());
+    hooks.onTestFailed(() => network.#printOutputs());
     // PostgreSQL and PgBouncer run as another user.
     chmodSync(network.#directory, 0o755);
     await network.#switch.isUp;

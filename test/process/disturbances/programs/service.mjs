@@ -1,0 +1,31 @@
+// A service that uses `serve`, with the settings that `services.ts` describes. It prints a record of each call.
+import { randomUUID } from 'node:crypto';
+import { createServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const { ManifestClient } = await import(`${process.env.BUILD_ROOT}/dist/client/index.js`);
+const { name, host, port, metadata, ttl } = JSON.parse(process.env.SERVICE);
+
+/** The number of events in each stream, which sends two events a second. */
+const eventCounts = { '/feed': Number.POSITIVE_INFINITY, '/answer': 24 };
+
+async function stream(response, eventCount) {
+  response.writeHead(200, { 'content-type': 'text/event-stream' });
+  for (let count = 0; count < eventCount && !response.destroyed; count++) {
+    response.write('data: part\n\n');
+    await sleep(500);
+  }
+  response.end('data: end\n\n');
+}
+
+const server = createServer(({ method, url, headers }, response) => {
+  if (url in eventCounts) return stream(response, eventCounts[url]);
+  if (url === '/pid') return response.end(String(process.pid));
+  const receipt = randomUUID();
+  console.log(JSON.stringify({ call: headers['x-call'], method, receipt }));
+  response.end(receipt);
+});
+server.listen(port, host);
+// On a busy machine, the first registration can time out.
+await new ManifestClient().serve({ name, version: '1.0.0', metadata, ttl, server }, { keepTrying: true });
+process.send?.('registered');
