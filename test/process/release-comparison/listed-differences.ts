@@ -12,11 +12,38 @@ interface Changes {
   readonly differences: readonly Pattern[];
 }
 
+const upWithoutCheck = 'up (not checked)';
+
 /** Only the entry of the latest release applies, so a new release begins with empty lists. */
 const since: Readonly<Record<string, Changes>> = {
   '0.7.0': {
     addedRoutes: [],
-    differences: [],
+    differences: [
+      {
+        reason: 'Added: facts of the kind "not_checked". The API says that a later release can add kinds.',
+        path: /facts\.not_checked in [\w-]+$/,
+        when: ({ released }) => released === undefined,
+      },
+      {
+        reason: 'Added: a fact names a dependency that is up only because nothing checks it.',
+        path: /facts\.dependency in [\w-]+(\[\+\])?$/,
+        when: ({ released, built }) =>
+          released === undefined && [built].flat().every((fact) => Object(fact).text.includes(upWithoutCheck)),
+      },
+      {
+        reason:
+          'Corrected: the verdicts of MCP, which are words for a model, called a service "up" that nothing checks.',
+        title: /^MCP/,
+        path: /\.(verdict|dependency_status\.[^.]+)$/,
+        when: ({ released = 'up', built }) => released === 'up' && built === upWithoutCheck,
+      },
+      {
+        reason: 'Added: doctor warns about instances that nothing checks, and keeps its exit code.',
+        title: /^command doctor/,
+        path: /^body\[\+\]$/,
+        when: ({ built }) => Object(built).check === 'checks' && Object(built).result === 'warning',
+      },
+    ],
   },
 };
 
