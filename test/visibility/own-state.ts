@@ -40,8 +40,10 @@ export function readsOfHost(lives: readonly Life[], random: SimulatedRandom): Ht
 /** Returns the writes that change a service, or that claim its ids for the service that the viewer may write. */
 export function claimsOn(life: Life): HttpRequest[] {
   const own = { Name: 'web', Port: 80, Meta: { environment: 'staging' } };
+  // A registration may take its id from a preview of the same service, which is the only change of a hidden instance.
+  const yields = life.name === own.Name && life.environment?.includes('-on-');
   return [
-    put('service/register', { ...own, ID: life.id }),
+    ...(yields ? [] : [put('service/register', { ...own, ID: life.id })]),
     put('service/register', { ...own, ID: 'other', Check: checkOf(life) }),
     put('check/register', checkOf(life)),
     put('check/register', { ...checkOf(life), CheckID: 'other', ServiceID: life.id }),
