@@ -13,7 +13,9 @@ import { NodePurposes } from './node-purposes.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
+import { findLookalikes } from './second-id.ts';
 import { refuseSelfRegistered } from './self-registered.ts';
+import { newestOf } from './succession.ts';
 import {
   assumingUp,
   type Finished,
@@ -215,16 +217,17 @@ export class NodeTarget implements RestartTarget {
     const awaited: InstanceRecord[] = [];
     for (const before of this.#awaited) {
       const label = labelOf(before);
-      const record = listed.get(label);
+      const record = listed.get(label) ?? this.#followNewId(before, records);
       this.#wasInterrupted ||= !isDrained || !record || downText(record) !== null;
       if (!record) return `${label} is not registered`;
       const down = downText(record);
       if (down !== null) return `${label} ${down}`;
       // With its old lease, the instance shows results from before the boot.
       if (record.draining && !isDrained && record.lease_id === before.lease_id) return `${label} is still draining`;
-      awaited.push(record);
+      if (!awaited.includes(record)) awaited.push(record);
     }
-    const unproved = awaited.filter(({ draining }) => isDrained || draining);
+    // A new id that registers after the proof of its node gets no drain, so the members ask it for no proof.
+    const unproved = awaited.filter((each) => isDrained || each.draining || this.#isNew(each));
     // The members cannot test a port, so the end of a drain after a boot does not show that the port is open.
     const closed = await this.#firstObstacle(
       awaited.filter((each) => !unproved.includes(each)),
@@ -232,6 +235,19 @@ export class NodeTarget implements RestartTarget {
     );
     if (closed !== null || unproved.length === 0) return closed;
     return this.#missingProof(unproved, upSinceMs, !isDrained);
+  }
+
+  #isNew({ name, id }: InstanceRecord): boolean {
+    return !this.#before.some((each) => each.id === id && each.name === name);
+  }
+
+  /** Returns the new id under which a program has returned after its agent has dropped the former one. It owes the same proof. */
+  #followNewId(before: InstanceRecord, records: readonly InstanceRecord[]): InstanceRecord | undefined {
+    const added = records.filter((each) => each.name === before.name && this.#isNew(each));
+    const heir = newestOf(findLookalikes(before, added));
+    const proof = this.#proofs.get(labelOf(before));
+    if (heir && proof && !this.#proofs.has(labelOf(heir))) this.#proofs.set(labelOf(heir), proof);
+    return heir;
   }
 
   async #missingProof(
