@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
 import { type ConnectionFlags, readCa, tokenOf } from '../options/connection-options.ts';
 import { parseDurationMs } from '../options/flag-values.ts';
@@ -11,7 +12,9 @@ export const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Addr
 export function consulAt(url: string, timeoutMs: number, argument = 'URL'): ConsulApi {
   // The errors quote neither the URL nor the token, because both can be secret.
   if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.canParse(url)) {
-    throw usageError(`${argument} must be an address such as ${exampleConsulUrl}, without a password or token`);
+    throw usageError(
+      `${argument} must be an address such as ${exampleConsulUrl}, without a password or token${adviseOnBrackets(url)}`,
+    );
   }
   const authToken = process.env.CONSUL_HTTP_TOKEN?.trim() || undefined;
   if (/[^!-~]/.test(authToken ?? '')) {

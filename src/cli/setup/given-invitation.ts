@@ -1,6 +1,7 @@
 import { isInvitation } from '../../consensus/transport/tls/invitations.ts';
 import { isHostAndPort } from '../../server/config/option-schemas.ts';
 import { readSavedFile } from '../../server/config/saved-file.ts';
+import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { isHostInvitation } from './enrolment.ts';
 
@@ -31,7 +32,11 @@ export function givenInvitation(args: readonly string[], file: string | undefine
   if (invitation === undefined) throw usageError(`${source} has no complete invitation`, copyAgain);
   if (others.length > 0) throw usageError(`${source} has several invitations`, 'keep only the one for this machine');
   const address = args[0] ?? words[words.indexOf(invitation) - 1] ?? '';
-  if (!isHostAndPort(address)) throw usageError('the HOST:PORT of a member must come before the invitation', copyAgain);
+  if (!isHostAndPort(address))
+    throw usageError(
+      `the HOST:PORT of a member must come before the invitation${adviseOnBrackets(address)}`,
+      copyAgain,
+    );
   return { address, invitation };
 }
 

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import {
   fromFiguresResponse,
   fromHealthResponse,
@@ -200,7 +201,10 @@ export const grpcTransport: ClientTransport = {
     if (port >= 1 && port <= 65_535) return grpcMember(new Channel(address, ca));
     // The address could contain a password, which must not appear in an error message.
     const shown = /[@?#]/.test(address) ? '' : `, not "${address}"`;
-    throw invalidParameter('members', `The gRPC address of a member must be like "localhost:8502"${shown}.`);
+    throw invalidParameter(
+      'members',
+      `The gRPC address of a member must be like "localhost:8502"${shown}${adviseOnBrackets(address)}.`,
+    );
   },
   addressOf: ({ grpc_address }) => grpc_address,
   isLocal: (address) => isLoopback(address.replace(/:\d+$/, '')),

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import type { NodeMaintenanceUpdate } from '../../shared/model/drains/node-drains.ts';
 import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import type { Expectation } from '../../shared/model/expectation.ts';
@@ -278,7 +279,10 @@ export const restTransport: ClientTransport = {
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
     if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
-    throw invalidParameter('members', `The address of a member must be like "http://localhost:8500", ${mistake}.`);
+    throw invalidParameter(
+      'members',
+      `The address of a member must be like "http://localhost:8500", ${mistake}${adviseOnBrackets(address)}.`,
+    );
   },
   addressOf: ({ rest_address }) => rest_address,
   isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),

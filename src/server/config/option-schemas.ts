@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isNetwork } from '../../shared/base/networks.ts';
+import { adviseOnBrackets, adviseOnBracketsOfHost } from '../../shared/base/text/brackets.ts';
 import { environmentProblem, parseEnvironment } from '../../shared/model/environment-names.ts';
 import { durationSecondsOf } from './duration.ts';
 
@@ -108,16 +109,16 @@ export function isHostAndPort(text: string): boolean {
   return portNumber >= 1 && portNumber <= 65_535;
 }
 
-export const optionalHostAndPort = z
-  .string()
-  .refine((text) => text === '' || isHostAndPort(text), 'must be HOST:PORT, such as "10.0.0.1:8502"');
+export const optionalHostAndPort = z.string().refine((text) => text === '' || isHostAndPort(text), {
+  error: ({ input }) => `must be HOST:PORT, such as "10.0.0.1:8502"${adviseOnBrackets(String(input))}`,
+});
 
 export const optionalUrl = z
   .string()
-  .refine(
-    (text) => text === '' || (/^https?:\/\//i.test(text) && URL.canParse(text)),
-    'must be a URL that begins with http:// or https://, such as "http://10.0.0.1:8500"',
-  );
+  .refine((text) => text === '' || (/^https?:\/\//i.test(text) && URL.canParse(text)), {
+    error: ({ input }) =>
+      `must be a URL that begins with http:// or https://, such as "http://10.0.0.1:8500"${adviseOnBrackets(String(input))}`,
+  });
 
 /** Host names without scheme and port, separated by commas, in lower case. */
 export const hostNames = z.string().transform((text, context): readonly string[] => {
@@ -146,7 +147,10 @@ export function networksIn(text: string): readonly string[] {
 /** The address or host name to listen on, without a port. */
 export const listenHost = z
   .string()
-  .regex(/^[A-Za-z0-9._:%-]+$/, 'must be an address or a host name without a port, such as "127.0.0.1" or "0.0.0.0"')
+  .regex(/^[A-Za-z0-9._:%-]+$/, {
+    error: ({ input }) =>
+      `must be an address or a host name without a port, such as "127.0.0.1" or "0.0.0.0"${adviseOnBracketsOfHost(String(input))}`,
+  })
   .refine(
     (text) => !/^[^:]+:\d+$/.test(text),
     'must not contain a port: ports are given by rest-port, grpc-port and peer-port',

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { isHostAndPort } from './option-schemas.ts';
 
 /**
@@ -19,7 +20,7 @@ function add(part: string, peers: Map<string, string>): string | null {
   const at = part.indexOf('=');
   const [id, address] = [part.slice(0, Math.max(0, at)), part.slice(at + 1)];
   if (!/^[a-zA-Z0-9-]{1,64}$/.test(id) || !isHostAndPort(address)) {
-    return `must be like "node-1=host-1:8503,node-2=host-2:8503", which "${part}" is not`;
+    return `must be like "node-1=host-1:8503,node-2=host-2:8503", which "${part}" is not${adviseOnBrackets(address)}`;
   }
   if (peers.has(id)) return `names ${id} twice; every member has one address`;
   for (const [other, taken] of peers) {

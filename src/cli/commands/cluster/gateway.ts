@@ -7,6 +7,7 @@ import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../serv
 import { variableOf } from '../../../server/config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
+import { adviseOnBrackets } from '../../../shared/base/text/brackets.ts';
 import { caOption, readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
@@ -76,7 +77,9 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
   }
   for (const endpoint of endpoints) {
     if (!isHostAndPort(endpoint))
-      problems.push(`--endpoints: "${endpoint}" must be HOST:PORT, such as "10.0.0.1:8502"`);
+      problems.push(
+        `--endpoints: "${endpoint}" must be HOST:PORT, such as "10.0.0.1:8502"${adviseOnBrackets(endpoint)}`,
+      );
   }
   const parse = <T>(what: string, schema: ZodType<T>, text: string) => {
     const { data, error } = schema.safeParse(text);

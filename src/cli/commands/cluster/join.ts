@@ -4,6 +4,7 @@ import { warningsOf } from '../../../server/config/describe-options.ts';
 import { isHostAndPort } from '../../../server/config/option-schemas.ts';
 import { type OptionSpec, variableOf } from '../../../server/config/option-table.ts';
 import type { MemberOptions } from '../../../server/config/options.ts';
+import { adviseOnBrackets } from '../../../shared/base/text/brackets.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { logAfterJoining, showJoining } from '../../cluster/join-progress.ts';
 import { flagOf } from '../../options/member-flags.ts';
@@ -64,7 +65,8 @@ const defaultsOfJoin: Readonly<Record<string, Partial<OptionSpec>>> = {
 
 async function joinAndServe(address: string, invitation: string, flags: JoinFlags, io: CommandIo): Promise<void> {
   for (const each of [address, flags.peerAddress ?? address]) {
-    if (!isHostAndPort(each)) throw usageError(`"${each}" must be HOST:PORT, such as 10.0.0.1:8503`);
+    if (!isHostAndPort(each))
+      throw usageError(`"${each}" must be HOST:PORT, such as 10.0.0.1:8503${adviseOnBrackets(each)}`);
   }
   if (!isInvitation(invitation)) {
     throw usageError('this is not a complete invitation', 'copy the whole command again');

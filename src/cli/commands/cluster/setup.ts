@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { isEveryInterface } from '../../../server/config/addresses.ts';
 import { isHostAndPort } from '../../../server/config/option-schemas.ts';
+import { adviseOnBrackets, adviseOnBracketsOfHost } from '../../../shared/base/text/brackets.ts';
 import { flagOf } from '../../options/member-flags.ts';
 import { type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
 import { judgeHosts } from '../../serve/listening-hosts.ts';
@@ -99,7 +100,11 @@ async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): P
 /** @throws CommandError */
 async function checkAddresses({ host, peerHost, peerAddress }: SetupFlags, io: CommandIo): Promise<void> {
   if (peerAddress !== undefined && !isHostAndPort(peerAddress)) {
-    throw usageError('--peer-address must be HOST:PORT, such as 10.0.0.2:8503');
+    throw usageError(`--peer-address must be HOST:PORT, such as 10.0.0.2:8503${adviseOnBrackets(peerAddress)}`);
+  }
+  for (const [option, given = ''] of Object.entries({ '--host': host, '--peer-host': peerHost })) {
+    const advice = adviseOnBracketsOfHost(given);
+    if (advice) throw usageError(`${option} must be an address or a host name${advice}`);
   }
   const warnings = await judgeHosts({ host, peerHost }, ['unresolved', 'loopback', 'temporary']);
   for (const warning of warnings) io.writeError(`warning: ${warning}\n`);

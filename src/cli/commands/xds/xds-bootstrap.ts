@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { Option } from 'commander';
 import { bearerToken } from '../../../client/calls/token.ts';
 import { isHostAndPort } from '../../../server/config/option-schemas.ts';
+import { adviseOnBrackets } from '../../../shared/base/text/brackets.ts';
 import {
   addAddressOptions,
   type ConnectionFlags,
@@ -107,11 +108,14 @@ function givenTarget(flags: BootstrapFlags): Target | null {
   const { server, gateway, clientCa } = flags;
   if (gateway !== undefined) {
     const uri = /^\d+$/.test(gateway) ? `127.0.0.1:${gateway}` : gateway;
-    if (!isAddress(uri)) throw usageError('--gateway must be PORT or HOST:PORT, such as 8702');
+    if (!isAddress(uri)) throw usageError(`--gateway must be PORT or HOST:PORT, such as 8702${adviseOnBrackets(uri)}`);
     return { uri, hasTls: Boolean(clientCa), hints: [] };
   }
   if (server === undefined) return null;
-  if (!isAddress(server)) throw usageError('--server must be one HOST:PORT, such as manifest.internal:8502');
+  if (!isAddress(server))
+    throw usageError(
+      `--server must be one HOST:PORT, such as manifest.internal:8502${server.includes(',') ? '' : adviseOnBrackets(server)}`,
+    );
   // The CA is read only to report a file that cannot be used.
   readCa(flags);
   return { uri: server, hasTls: usesTls(flags), hints: [] };
