@@ -1,6 +1,6 @@
 import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
 import { parseJsonText, repeatedKey } from '../../shared/base/text/json-text.ts';
-import { pastedIn, yamlMistakeIn } from '../../shared/base/text/yaml-mistakes.ts';
+import { findBrokenAlias, pastedIn, yamlMistakeIn } from '../../shared/base/text/yaml-mistakes.ts';
 import { keepTypedDigits } from '../../shared/base/text/yaml-numbers.ts';
 import { replacedFieldIn } from './replaced-fields.ts';
 
@@ -38,6 +38,8 @@ function parseYaml(text: string, warn: (problem: string) => void): unknown {
     const advice = { MULTIPLE_DOCS: 'remove the second document' };
     throw new Error(`the file is not valid YAML at ${yamlMistakeIn(text, mistake, advice)}`);
   }
+  const brokenAlias = findBrokenAlias(text, document);
+  if (brokenAlias) throw new Error(`the file is not valid YAML at ${brokenAlias}`);
   if (document.contents === null) throw new Error('the file has only comments; write options into it, or {} for none');
   // The parser accepts a no-break space, as a part of a key or of one long text.
   const isMisread = !isMap(document.contents) || document.contents.items.some(({ key }) => /\u00A0/.test(String(key)));

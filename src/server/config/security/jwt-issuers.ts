@@ -12,6 +12,7 @@ import {
   placeholdersIn,
   problemOf,
 } from './jwt-claims.ts';
+import { describeMistake } from './jwt-rule-messages.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
@@ -189,7 +190,9 @@ const issuers = z.array(z.preprocess(withAudience, issuer));
 /** The value stays JSON text in a normal form, so that members can compare it and pass it on. An empty text means no issuers. */
 export const jwtIssuers = z.string().transform((text, context) => {
   if (text === '') return '';
-  const { data, error } = issuers.safeParse(parseJson(text));
+  const { data, error } = issuers.safeParse(parseJson(text), {
+    error: (issue) => describeMistake(issue, Object.keys(fields.shape)),
+  });
   if (data) return data.length === 0 ? '' : JSON.stringify(data);
   for (const { path, message } of error.issues) {
     const [index, ...field] = path;
