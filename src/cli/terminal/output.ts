@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { printable } from '../../shared/base/text/printable.ts';
+import { escapeControls, printable } from '../../shared/base/text/printable.ts';
 
 export { printable };
 
@@ -97,15 +97,7 @@ export function paint(text: string, colour: Colour | null, enabled: boolean): st
 
 /** Works like `JSON.stringify`, and also escapes all control characters. */
 export function toJson(value: unknown, indent?: number): string {
-  return escaped(JSON.stringify(value, null, indent));
-}
-
-/** Matches the control characters that `JSON.stringify` and the `yaml` package do not escape. */
-const unescaped = /[\u{7F}-\u{9F}\p{Bidi_Control}]/gu;
-
-/** @param text JSON or YAML with control characters only inside double quotes, where `\uXXXX` escapes are valid */
-function escaped(text: string): string {
-  return text.replace(unescaped, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return escapeControls(JSON.stringify(value, null, indent));
 }
 
 /** @returns `null` for a format other than JSON and YAML */
@@ -117,8 +109,8 @@ export async function renderData(value: unknown, format: OutputFormat): Promise<
   // many parsers use, and in which an unquoted `no` means false.
   const options = { aliasDuplicateObjects: false, lineWidth: 0, compat: 'yaml-1.1' };
   const text = stringify(value, options);
-  if (text.search(unescaped) < 0) return text;
-  return escaped(stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' }));
+  if (escapeControls(text) === text) return text;
+  return escapeControls(stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' }));
 }
 
 /** Formats a duration like `2h03m`, `4m10s` or `7s`. */

@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger, levels, pino } from 'pino';
 import { whereToRead } from '../../shared/base/runtime/installed-manual.ts';
-import { printable } from '../../shared/base/text/printable.ts';
+import { escapeControls, printable } from '../../shared/base/text/printable.ts';
 import { LogOutput } from './log-output.ts';
 
 const secretNames = [
@@ -38,7 +38,7 @@ export function createLogger(
     base: { ...bindings },
     timestamp: pino.stdTimeFunctions.isoTime,
     redact: { paths: secretPaths, censor: (value: unknown) => (withoutSecret.has(value) ? value : '(secret)') },
-    hooks: { streamWrite: withManualField },
+    hooks: { streamWrite: (line: string) => escapeControls(withManualField(line)) },
   };
   return pino(options, destination ?? standardLog());
 }

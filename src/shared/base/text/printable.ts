@@ -1,9 +1,17 @@
 /**
- * Replaces control characters, including bidirectional controls, so that text from a client cannot control the
- * terminal.
+ * Replaces control characters, bidirectional controls and the line separators of Unicode, so that text from a client can
+ * neither control the terminal nor begin a line of its own.
  */
 export function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, '\u{FFFD}');
+  return text.replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, '\u{FFFD}');
+}
+
+/** Matches the characters that `printable` replaces, and that `JSON.stringify` and the `yaml` package do not escape. */
+const unescaped = /[\u{7F}-\u{9F}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+
+/** @param text JSON or YAML with control characters only inside double quotes, where `\uXXXX` escapes are valid */
+export function escapeControls(text: string): string {
+  return text.replace(unescaped, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** Works like `printable`, but keeps line breaks. */
