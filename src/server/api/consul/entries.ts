@@ -90,26 +90,27 @@ export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, k
   return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
-const proxyInCatalog = { MeshGateway: {}, Expose: {} };
+/** Only the catalog has an empty `Proxy`. In a response below `agent/`, typed clients would require the fields of a real proxy. */
+const emptyProxy = { MeshGateway: {}, Expose: {} };
 
 /** Consul's agent tags the IP address of a service for both networks. `catalog/register` adds no such tags. */
 export function toService(entry: CatalogEntry) {
   const { address: Address, port: Port, others } = entry.service;
   const { registration } = entry.instance;
-  const [service, family] = [toRegisteredService(entry, proxyInCatalog), isIP(Address)];
+  const [service, family] = [Object.assign(toRegisteredService(entry), { Proxy: emptyProxy }), isIP(Address)];
   if (family === 0 || (others.Node && ownerOf(registration) === 'client')) return service;
   const own = { Address, Port };
   const added = family === 4 ? { lan_ipv4: own, wan_ipv4: own } : { lan_ipv6: own, wan_ipv6: own };
   return Object.assign(service, { TaggedAddresses: Object.assign(added, others.TaggedAddresses) });
 }
 
-/** Unlike in Consul 1.7.3, `Address` is never empty, a missing `Meta` is `{}`, and an agent's service has a `Proxy` too. */
-export function toRegisteredService(entry: CatalogEntry, proxy: object = {}) {
+/** Unlike in Consul 1.7.3, `Address` is never empty, and a missing `Meta` is `{}`. */
+export function toRegisteredService(entry: CatalogEntry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
   const { Node: _node, ...others } = entry.service.others;
   const Weights = { Passing: weights.passing, Warning: weights.warning };
   const own = { ID: id, Service: name, Tags: tags, Address: address, Port: port, Meta: meta, Weights };
-  return { ...own, EnableTagOverride: false, ...others, Proxy: proxy, Connect: {}, ...indexesOf(entry) };
+  return { ...own, EnableTagOverride: false, ...others, Connect: {}, ...indexesOf(entry) };
 }
 
 export function toCatalogEntry(entry: CatalogEntry) {
