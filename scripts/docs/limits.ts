@@ -1,5 +1,7 @@
 import { completeLimits } from '../../src/server/api/api-options.ts';
 import { maxNames } from '../../src/server/api/xds/stream.ts';
+import { maxFilterComparisons } from '../../src/shared/consul/filter.ts';
+import { maxFilterBytes } from '../../src/shared/listeners/request-head.ts';
 import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
 import { maxMissing } from '../../src/shared/model/dependencies.ts';
 import { maxEnvironmentCharacters } from '../../src/shared/model/environment-names.ts';
@@ -57,7 +59,7 @@ export function limitsTable(): string {
     ["a key of Consul's API", `${size(maxKeyBytes)} for its name, ${size(maxValueBytes)} for its value`],
     ['a transaction of keys', `${maxOperationsPerTransaction} operations, ${size(maxValueBytes)} for all values`],
     ['keys in the cluster', `${count(defaultMaxKeys)}, or up to ${count(greatestMaxKeys)} with \`max-keys\``],
-    ['sessions in the cluster', count(maxSessions)],
+    ['sessions in the cluster', `${count(maxSessions)}, and the reserves for elections`],
     ['name of a lock', 'the same as for a service'],
     [
       'a claim on a lock',
@@ -71,6 +73,7 @@ export function limitsTable(): string {
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],
     ['a filter', `${maxServices} services, ${maxTags} tags, ${maxMetadataConditions} metadata keys`],
+    ["a filter of Consul's API", `${count(maxFilterComparisons)} comparisons, ${size(maxFilterBytes)} in the URL`],
     ['a page of instances or locks', count(maxLimit)],
     ['a long poll', time(maxWaitMs)],
     ['names on one xDS stream', count(maxNames)],
