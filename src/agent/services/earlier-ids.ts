@@ -3,6 +3,7 @@
  * Workers and instances behind a proxy share an address too, so only `one_id_per_address` lets a new id replace earlier ones.
  */
 
+import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
 import { environmentIn } from '../../shared/model/consul/meta.ts';
 import { serverKey } from '../../shared/model/drains/servers.ts';
 import type { OwnedService, ServiceWithChecks } from './definitions.ts';
@@ -42,7 +43,7 @@ export function findHeirAt(inventory: Inventory, place: string, nodeAddress: str
 
 /** Returns the end of each replaced service by its id. Only the newest was the process, so only its drain is inherited. */
 export function endingsOf(replaced: readonly OwnedService[], nodeAddress: string): ReadonlyMap<string, ProcessEnd> {
-  const reason = 'a new id has taken its address';
+  const reason = writeReason({ kind: 'replaced-by-new-id' });
   return new Map(
     replaced.map((each) => {
       const heirAt = each === replaced.at(-1) ? placeOf(each, nodeAddress) : undefined;
