@@ -36,7 +36,7 @@ export function takesIdOfPreview(inventory: Inventory, id: string, changed: (bef
   const listed = inventory.service(id);
   if (!listed) return false;
   try {
-    const next = changed(inventory).service(id);
+    const next = inventory.allowing(changed(inventory), id).service(id);
     return next?.name === listed.name && displacesPreview(environmentIn(listed.meta), environmentIn(next.meta));
   } catch {
     // The error could describe a service that the caller may not see.
