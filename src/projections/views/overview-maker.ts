@@ -381,7 +381,10 @@ function kindOf(
 ): ProblemKind {
   const { flapping } = failures;
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
-  const flappingNow = [...flapping].filter((id) => service.find(id)?.status === 'unhealthy');
+  const flappingNow = [...flapping].filter((id) => {
+    const listed = service.find(id);
+    return listed?.status === 'unhealthy' && !isPreview(listed.registration.metadata.environment);
+  });
   const hasFailed = verdicts.some((each) => each.state === 'degraded' || isOut(each));
   if (hasFailed && service.countsOutsidePreviews.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
