@@ -175,7 +175,10 @@ export class Drains {
     const departures = this.#stored.departuresFrom(command.node);
     for (const name of new Set(departures.map((each) => each.name))) {
       const own = departures.filter((each) => each.name === name);
-      const listed = this.#instancesOf(name);
+      // A drained preview with the id of an instance that has left must not pass for that instance.
+      const listed = this.#instancesOf(name).filter(
+        (each) => !yieldsToNode(each.registration, this.#position.featureLevel),
+      );
       const shortfall = shortfallOfDepartures(command, own, listed, idsByService.get(name) ?? [], this.#position);
       if (shortfall) return shortfall;
     }
