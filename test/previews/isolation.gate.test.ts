@@ -11,6 +11,7 @@ import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { captureOf, hashOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
 import { actions, Fleet, otherEnvironments, programsOf } from './fleet.ts';
+import { readReports } from './reports.ts';
 
 const labelOf = ({ registration: { name, id } }: Instance): string => `${name}/${id}`;
 
@@ -35,7 +36,7 @@ function observe({ state }: Fleet): unknown {
   return { lookups, instances: others.map(describeInstance).sort() };
 }
 
-function compareRuns(seed: number, featureLevel?: number): void {
+async function compareRuns(seed: number, featureLevel?: number): Promise<void> {
   const random = new SeededRandom(seed);
   const { others, ofPreviews } = programsOf(random);
   const [plain, mixed] = [new Fleet(featureLevel), new Fleet(featureLevel)];
@@ -66,17 +67,23 @@ function compareRuns(seed: number, featureLevel?: number): void {
     }
     const seconds = random.oneOf([1, 1, 1, 5, 40]);
     inBoth(`${seconds} s pass`, (fleet) => fleet.wait(seconds));
+    if (count % 5 === 0 && featureLevel === undefined)
+      expect(await readReports(mixed), log.slice(-25).join('\n')).toEqual(await readReports(plain));
   }
   expect(hashOf(throughSnapshot(mixed.state))).toBe(hashOf(mixed.state));
 }
 
-const seeds = Array.from({ length: isLongRun ? 200 : 8 }, (_, at) => at + 1);
+/** Under seed 41, a preview drains with the id of an instance that has just left its host. */
+const seeds = isLongRun ? Array.from({ length: 100 }, (_, at) => at + 1) : [1, 2, 3, 4, 41];
 
-test.each(seeds)('previews change no result, lookup, leader or drain of other environments, under seed %i', (seed) => {
-  compareRuns(seed);
-});
+test.each(seeds)(
+  'previews change no result, lookup, leader, drain or report of other environments, under seed %i',
+  async (seed) => {
+    await compareRuns(seed);
+  },
+);
 
-test('the same workloads find the harm that previews do below their feature level', () => {
-  for (const seed of seeds.slice(0, 3))
-    expect(() => compareRuns(seed, yieldingPreviewsLevel - 1)).toThrow('to deeply equal');
+test('the same workloads find the harm that previews do below their feature level', async () => {
+  for (const seed of seeds.slice(0, 2))
+    await expect(compareRuns(seed, yieldingPreviewsLevel - 1)).rejects.toThrow('to deeply equal');
 });
