@@ -50,7 +50,7 @@ describe('a config file', () => {
     ['join: false\nauth-token: hush: x\n', 'not valid YAML at line 2'],
     ['auth-token: !hush\n', 'not valid YAML at line 1'],
     ['auth-token: #hush\n', 'it has no value'],
-    ['auth-token: *hush\n', 'it has no value'],
+    ['auth-token: *hush\n', 'put a value that begins with * in single quotes'],
     ['join: false\n---\nauth-token: hush\n', 'remove the second document'],
     ['peers:\n  - a=b:1\n', 'one string with commas'],
   ])('%j is rejected with the cause, and without its values', (content, cause) => {
