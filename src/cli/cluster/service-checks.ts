@@ -1,10 +1,6 @@
 import { printable } from '../../shared/base/text/printable.ts';
-import {
-  addCheckAdvice,
-  describeNotChecked,
-  nameNotChecked,
-  noneDeclared,
-} from '../../shared/model/checks/not-checked.ts';
+import { noneDeclared } from '../../shared/model/checks/not-checked.ts';
+import { addCheckAdvice, describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked-texts.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 import type { StatusView } from './member-views.ts';

@@ -1,6 +1,6 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
-import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked.ts';
+import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked-texts.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import { troubleClauses } from '../../shared/model/trouble.ts';

@@ -1,11 +1,11 @@
 import { useMemo } from 'preact/hooks';
 import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
-import { findingGraphWith, graphIn } from '../../shared/model/environment-graph.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
+import { findingGraphWith } from '../../shared/model/preview-graph.ts';
 import type { WatchedRecord } from '../../shared/model/records.ts';
 import { useView } from '../live/use-view.ts';
-import { type Broken, neededBy, withMissing } from './shown-graph.ts';
+import { type Broken, neededBy, withMissing } from './missing-services.ts';
 
 /**
  * The history is asked for the dependencies of at most this many missing services, because their names must fit into a
@@ -48,10 +48,4 @@ export function useShownGraph(gone?: WatchedRecord, service = ''): DependencyGra
     () => (registered && broken && known ? withMissing(registered, [...broken, ...lastNeeds(known, removals)]) : null),
     [known, removals],
   );
-}
-
-/** Returns the graph of a preview, with the services that it runs, borrows or lacks. */
-export function usePreviewGraph(preview: string): DependencyGraph | null {
-  const { value: whole } = useView('dependencies', []);
-  return useMemo(() => whole && withMissing(graphIn(whole, preview), []), [whole, preview]);
 }

@@ -1,5 +1,6 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import { findOnlyPreview, graphIn } from '../../../shared/model/environment-graph.ts';
+import { graphIn } from '../../../shared/model/environment-graph.ts';
+import { findOnlyPreview } from '../../../shared/model/preview-graph.ts';
 import { nameQuestion } from '../../../shared/model/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';

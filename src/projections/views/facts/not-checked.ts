@@ -1,5 +1,6 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { addCheckAdvice, noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
+import { noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
+import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.ts';
 import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
 import { isServing } from '../../../shared/model/traffic.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';

@@ -1,5 +1,5 @@
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
-import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked.ts';
+import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { Consistency } from '../../../shared/model/service.ts';
 import { servingOf } from '../../../shared/model/verdict.ts';

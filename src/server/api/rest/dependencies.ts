@@ -1,6 +1,6 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
-import { findingGraphWith } from '../../../shared/model/environment-graph.ts';
+import { findingGraphWith } from '../../../shared/model/preview-graph.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
 import { parseName } from '../../../shared/model/validation/validation.ts';
 import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';

@@ -43,18 +43,3 @@ export function isNotChecked(instance: Observed): boolean {
   if (instance.source !== undefined || standsForNodes(instance.name)) return false;
   return listOwnChecks(instance).length === 0 && !hasOwnHeartbeats(instance);
 }
-
-/** Names the services, as in "db, mail and 3 more". */
-export function nameNotChecked({ services, services_total }: NotChecked): string {
-  const more = services_total - services.length;
-  return services.join(', ') + (more > 0 ? ` and ${more} more` : '');
-}
-
-/** Returns the sentence with which reports on all services say what the missing checks mean. */
-export function describeNotChecked({ instances }: Pick<NotChecked, 'instances'>): string {
-  return instances === 1
-    ? `1 instance is ${notChecked}, so it stays up even if its process has ended`
-    : `${instances} instances are ${notChecked}, so they stay up even if their processes have ended`;
-}
-
-export const addCheckAdvice = 'Add a check to the registration, or set service_defaults at the host agent.';

@@ -1,10 +1,12 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
+import { graphIn } from '../../../shared/model/environment-graph.ts';
 import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { Diagram } from '../../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
+import { withMissing } from '../../graph/missing-services.ts';
 import { ServiceLink } from '../../graph/service-link.tsx';
 import {
   absentByVerdict,
@@ -16,7 +18,7 @@ import {
   servicesOf,
 } from '../../graph/shown-graph.ts';
 import { useLayout } from '../../graph/use-layout.ts';
-import { usePreviewGraph, useShownGraph } from '../../graph/use-shown-graph.ts';
+import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
@@ -63,7 +65,8 @@ type PageProps = Pick<GraphProps, 'subject' | 'query'>;
 const noProblems: readonly Problem[] = [];
 
 function PreviewGraph(props: PageProps & { readonly preview: string }) {
-  const graph = usePreviewGraph(props.preview);
+  const { value: whole } = useView('dependencies', []);
+  const graph = useMemo(() => whole && withMissing(graphIn(whole, props.preview), []), [whole, props.preview]);
   return graph ? <Graph {...props} graph={graph} problems={noProblems} /> : <Loading />;
 }
 

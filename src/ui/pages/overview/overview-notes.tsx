@@ -1,7 +1,7 @@
-import { addCheckAdvice, describeNotChecked, type NotChecked } from '../../../shared/model/checks/not-checked.ts';
-import type { Overview, ServiceNote } from '../../../shared/model/overview.ts';
+import type { NotChecked } from '../../../shared/model/checks/not-checked.ts';
+import { addCheckAdvice, describeNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
+import type { Overview } from '../../../shared/model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
-import { Icon } from '../../parts/icon.tsx';
 import { reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
@@ -62,21 +62,5 @@ function NotCheckedNote({ found }: { readonly found: NotChecked }) {
       {describeNotChecked(found)}: <Links page="services" names={found.services} />
       {more > 0 && ` and ${count(more)} more`}. {addCheckAdvice}
     </li>
-  );
-}
-
-export function VanishedText({ note: { service, text } }: { readonly note: ServiceNote }) {
-  return (
-    <>
-      <Icon name="deregistered" isNamed={false} />
-      <div>
-        <p>
-          <a href={linkTo('services', service)}>
-            <b>{service}</b>
-          </a>
-          <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
-        </p>
-      </div>
-    </>
   );
 }

@@ -15,17 +15,19 @@ import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { onDemand } from '../../parts/on-demand.tsx';
 import { NeedAttention } from '../../parts/outages.tsx';
 import { classOfName, MemberNames } from '../../parts/short-name.tsx';
 import { isOutage } from '../../parts/shown-verdict.ts';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
-import { Empty } from './overview-empty.tsx';
-import { Notes } from './overview-notes.tsx';
 import { ProblemList } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
 import './overview.css';
+
+const Empty = onDemand(async () => (await import('./overview-empty.tsx')).Empty, <Loading />);
+const Notes = onDemand(async () => (await import('./overview-notes.tsx')).Notes);
 
 /** The page lists this many recent changes, which is about what fits on one screen. */
 const changesShown = 24;
@@ -53,7 +55,7 @@ const Overview: PageComponent = () => {
       <div class="overview">
         <div class="findings">
           <ProblemList status={status} overview={overview} />
-          <Notes overview={overview} />
+          {mayHaveNotes(overview) && <Notes overview={overview} />}
         </div>
         <div class="changes">
           <ChangeList view={changes} limit={changesShown}>
@@ -69,6 +71,11 @@ const Overview: PageComponent = () => {
   );
 };
 export default Overview;
+
+function mayHaveNotes(overview: OverviewValue): boolean {
+  const { drained_nodes, drained_instances, service_notes, not_checked, previews_total } = overview;
+  return [drained_nodes, drained_instances, service_notes, not_checked, previews_total].some(Boolean);
+}
 
 /**
  * Returns whether the cluster is healthy enough to invite the user to register a service. If not, its problems are

@@ -27,9 +27,9 @@ import { linkTo } from '../../route.ts';
 import { breaksDependents, impactOf, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { ProblemFacts } from './overview-facts.tsx';
-import { VanishedText } from './overview-notes.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
+import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
 import type { RowNames } from './row-facts.ts';
 

@@ -1,33 +1,28 @@
-import { type ComponentChildren, Fragment } from 'preact';
+import { Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { hasOwnHeartbeats, isNotChecked, listOwnChecks, notChecked } from '../../../shared/model/checks/not-checked.ts';
-import { fieldsOf } from '../../../shared/model/differences.ts';
 import { defaultWeight } from '../../../shared/model/maintenance.ts';
 import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import type { InstanceRecord, Ttl } from '../../../shared/model/records.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { fields, shownFields } from '../../../shared/model/stored/fields.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
-import { toolsIn } from '../../../shared/search/listed-tools.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
-import { CheckText, fieldsOfChecks, worstCheck } from '../../parts/checks.tsx';
-import { CopyButton } from '../../parts/copy.tsx';
-import { FieldLabel } from '../../parts/field-name.tsx';
+import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId, isLongId } from '../../parts/instance-id.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { presumptionTexts } from '../../parts/lists/change-words.ts';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
+import { onDemand } from '../../parts/on-demand.tsx';
 import { type ShownVerdict, shownCalls } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { capitalised, count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
 import type { Action } from './actions/actions.ts';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
-import { onDemand } from './on-demand.tsx';
 import { useStacking } from './stacking.ts';
 import './actions/actions.css';
 
@@ -35,6 +30,8 @@ const ActionButtons = onDemand(
   async () => (await import('./actions/action-buttons.tsx')).ActionButtons,
   <p class="instance-actions" />,
 );
+
+const Details = onDemand(async () => (await import('./instance-details.tsx')).Details);
 
 const shownFirst = 12;
 const shownMore = 200;
@@ -80,8 +77,6 @@ export function Instances(props: InstancesProps) {
   useLayoutEffect(() => {
     if (limit > shownFirst) table.current?.querySelectorAll<HTMLElement>('[aria-expanded]')[limit - shownMore]?.focus();
   }, [limit]);
-  // A link can expand an instance far down the list, so scroll its details into view.
-  useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) =>
     shownCalls(instance, verdict) ? 0 : rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
@@ -386,55 +381,4 @@ function Scale({ ttl: { unhealthy_after, remove_after } }: { readonly ttl: Ttl }
 
 function percent(share: number): string {
   return `${(share * 100).toFixed(1)}%`;
-}
-
-/** The optional fields of a registration, such as `permanent`. The checks have their own format. */
-const optionalFields = shownFields.filter(
-  (field) => fields[field].setBy === 'client' && fields[field].isOptional && field !== 'checks',
-);
-
-/** Shows all fields of an instance's record in the expanded row. */
-function Details({ instance, columns, children }: WideRowProps & { readonly children: ComponentChildren }) {
-  const { id, version, interfaces, metadata, ttl, lease_id, registered_at, revision, draining, weight } = instance;
-  // The section "Tools" has the descriptions of the MCP tools, which would be unreadable here as JSON.
-  const toolNames = toolsIn({ mcp_tools: metadata.mcp_tools }).map(({ name }) => name);
-  const facts = [
-    ...(statedVersion(version) ? [['version', version] as const] : []),
-    ...fieldsOf('interfaces', interfaces),
-    ...fieldsOf('metadata', metadata.mcp_tools ? { ...metadata, mcp_tools: toolNames } : metadata),
-    ...fieldsOfChecks(instance),
-    ...optionalFields.flatMap((field) => (instance[field] === undefined ? [] : [...fieldsOf(field, instance[field])])),
-    // The `ttl` of an instance of a source has no effect.
-    ...(instance.source === undefined ? fieldsOf('ttl', ttl) : [['source', instance.source] as const]),
-    ['lease_id', String(lease_id)],
-    ['registered_at', registered_at],
-    ['revision', String(revision)],
-    ...(instance.leader_token === undefined ? [] : [['leader_token', String(instance.leader_token)] as const]),
-    ...(instance.presumed ? [['presumed', instance.presumed] as const] : []),
-    ...(draining ? [['draining', 'true'] as const] : []),
-    ...(weight === undefined ? [] : [['weight', String(weight)] as const]),
-  ] as const;
-  return (
-    <tr class="details">
-      <td colSpan={columns}>
-        {children}
-        <dl class="mono">
-          <dt>id</dt>
-          <dd>
-            {id} <CopyButton text={id} what="the ID" />
-          </dd>
-          {facts.map(([field, value]) => (
-            <Fragment key={field}>
-              <dt>
-                <FieldLabel name={field} />
-              </dt>
-              <dd>
-                {value} {field.startsWith('interfaces.') && <CopyButton text={value} what={field} />}
-              </dd>
-            </Fragment>
-          ))}
-        </dl>
-      </td>
-    </tr>
-  );
 }

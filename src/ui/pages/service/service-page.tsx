@@ -1,42 +1,37 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
-import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import { noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../shared/model/dependencies.ts';
 import { minUpProblem } from '../../../shared/model/drains/minimum-texts.ts';
 import { isFurther } from '../../../shared/model/environment-names.ts';
-import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
-import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import type { HistoryPage } from '../../../shared/model/history.ts';
+import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { InstanceRecord } from '../../../shared/model/records.ts';
 import { xdsObstacleOf } from '../../../shared/model/xds/endpoint.ts';
-import { descriptionIn } from '../../../shared/search/description.ts';
 import { toolCountIn } from '../../../shared/search/listed-tools.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
-import { worstCheck } from '../../parts/checks.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { addressOf } from '../../parts/lists/change-row.tsx';
 import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '../../parts/shown-verdict.ts';
+import { onDemand } from '../../parts/on-demand.tsx';
+import { shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { byDistance, useSources } from '../../parts/sources.ts';
 import { Since } from '../../parts/time.tsx';
-import { capitalised, count, counted } from '../../parts/words.ts';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo, type PageRoute } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
-import { countOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
 import { useConsulEntries } from './consul-entries.ts';
 import { DnsName } from './dns-name.tsx';
 import { Headline } from './headline.tsx';
-import { onDemand } from './on-demand.tsx';
+import { Facts } from './metadata-line.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
 import { ServingChart } from './serving-chart.tsx';
@@ -54,6 +49,7 @@ const ExpectAdvice = onDemand(async () => (await import('./expectation.tsx')).Ex
 const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
+const Unregistered = onDemand(async () => (await import('./unregistered.tsx')).Unregistered, <Loading />);
 const XdsAddress = onDemand(async () => (await import('./xds-address.tsx')).XdsAddress);
 const Why = onDemand(async () => (await import('./why.tsx')).Why);
 
@@ -64,9 +60,6 @@ const heartbeatsEveryMs = 2_000;
 const watchersEveryMs = 5_000;
 
 const shownChanges = 10;
-
-/** The page lists at most this many owners, tags or regions, because a service can have thousands. */
-const shownValues = 20;
 
 /** The lists of dependencies, dependents and watchers first show this many entries. */
 const shownRelated = 12;
@@ -204,8 +197,6 @@ function noChanges({ changes, searched_back_to }: HistoryPage) {
   );
 }
 
-type Described = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
-
 function Copies({ name }: { readonly name: string }) {
   const regions = useSources().filter(({ remote }) => remote);
   // A cluster without peer regions does not read the instances a second time.
@@ -236,92 +227,6 @@ function EnvironmentNote({ instances }: { readonly instances: readonly InstanceR
       These programs use instances of all environments. To use one, filter the list of instances by environment.
     </p>
   );
-}
-
-/** Summarises the description, owners, interfaces, tags, regions and environments of all instances. */
-function Facts({ instances }: { readonly instances: readonly Described[] }) {
-  const valuesOf = (list: (instance: Described) => string | readonly string[] | undefined) => {
-    const values = [...new Set(instances.flatMap((instance) => list(instance) ?? []))].sort();
-    const hidden = values.length - shownValues;
-    return values.slice(0, shownValues).join(', ') + (hidden > 0 ? ` + ${count(hidden)} more` : '');
-  };
-  const owners = valuesOf(({ metadata }) => metadata.owner);
-  const tags = valuesOf(({ metadata }) => metadata.tags);
-  const regions = valuesOf(({ metadata }) => metadata.region);
-  const description = instances.map(({ metadata }) => descriptionIn(metadata)).find(Boolean);
-  const facts = [
-    owners && `Owner ${owners}`,
-    valuesOf(({ interfaces }) => Object.keys(interfaces)),
-    tags && `tag ${tags}`,
-    regions && `region ${regions}`,
-    valuesOf(({ metadata }) => metadata.environment),
-  ].filter(Boolean);
-  return (
-    <p class="soft">
-      {description && <span class="description">{description}</span>}
-      {/* <bdi> isolates each fact, because an owner's name can contain a character that reverses all text after it. */}
-      {facts.map((fact, i) => [i > 0 && ' · ', <bdi key={i}>{fact}</bdi>])}
-    </p>
-  );
-}
-
-interface UnregisteredProps {
-  readonly name: string;
-  readonly problem: Problem | undefined;
-  readonly explanation: Explanation | null;
-  readonly history: HistoryPage | null;
-}
-
-function Unregistered({ name, problem, explanation, history }: UnregisteredProps) {
-  const { value: graph } = useView('dependencies', []);
-  const missing = graph?.missing.find((service) => service.name === name);
-  // Only the explanation has a verdict on a service that has no problem, and that no other service needs.
-  const verdict = problem
-    ? verdictOfProblem(problem)
-    : (missing?.verdict ?? explanation?.verdict ?? verdictWith(missing ? 'missing' : 'stopped'));
-  const registered = missing?.required_by.length ?? 0;
-  // Take the greater of two counts. The overview covers only the worst problems, but it also counts removed dependents.
-  const dependents = Math.max(registered, problem?.dependents_total ?? 0);
-  const [last] = history?.changes ?? [];
-  const here = useSources().some(({ remote }) => remote) ? ' in this region' : '';
-  const address = last && addressOf(last.record.interfaces);
-  return (
-    <>
-      <PageTitle showsAge headline={verdictHeadline(name, shownVerdict(verdict))}>
-        It is not registered{here}.{verdict.served_before && ` ${capitalised(countOf(verdict))}.`}
-        {dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
-      </PageTitle>
-      {/* The facts omit the region of the last instance, because the other instances may have been in other
-          regions. */}
-      {last && <Facts instances={[{ ...last.record, metadata: { ...last.record.metadata, region: '' } }]} />}
-      {history && (
-        <p class="soft">
-          {last ? (
-            <>
-              Last seen: {instanceLabel(last.record)}
-              {address && ` at ${address}`}
-              {last.record.metadata.region && ` in ${last.record.metadata.region}`}
-              {statedVersion(last.record.version) && `, version ${last.record.version}`},{' '}
-              <Since time={lastSignOf(last)} suffix=" ago" />
-            </>
-          ) : (
-            <>
-              Not seen in the last <Since time={history.searched_back_to} />
-            </>
-          )}
-        </p>
-      )}
-    </>
-  );
-}
-
-/**
- * Returns when an instance was last seen working. An expired instance was silent, or failed its check, for a while
- * before its removal.
- */
-function lastSignOf({ type, at, record }: PastChange): string {
-  if (type !== 'expired') return at;
-  return needsHeartbeats(record) ? record.last_heartbeat : (worstCheck(record)?.since ?? at);
 }
 
 interface DependenciesProps {

@@ -25,7 +25,8 @@ import { graphIn } from '../../../../src/shared/model/environment-graph.ts';
 import type { RegistryService } from '../../../../src/shared/model/service.ts';
 import { troubleClauses } from '../../../../src/shared/model/trouble.ts';
 import { type Verdict, verdictIn, verdictsOf, verdictText } from '../../../../src/shared/model/verdict.ts';
-import { servicesOf, withMissing } from '../../../../src/ui/graph/shown-graph.ts';
+import { withMissing } from '../../../../src/ui/graph/missing-services.ts';
+import { servicesOf } from '../../../../src/ui/graph/shown-graph.ts';
 import { shownVerdict, verdictOfProblem, verdictOfService } from '../../../../src/ui/parts/shown-verdict.ts';
 import type { World } from './world.ts';
 
