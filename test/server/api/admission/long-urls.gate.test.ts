@@ -45,5 +45,6 @@ test('connections with incomplete long URLs are closed when they exceed the budg
   const { held, send } = await startServer();
   const sockets = Array.from({ length: 20 }, () => send(start));
   await expect.poll(() => sockets.filter(({ destroyed }) => !destroyed).length, patiently).toBeLessThanOrEqual(5);
+  expect(held.bytes).toBeGreaterThan(0);
   expect(held.bytes).toBeLessThanOrEqual(500_000);
 });

@@ -108,8 +108,7 @@ describe('the fast path responds like Fastify', () => {
 describe('the fast path leaves to Fastify', () => {
   test.each(Object.entries(oddRequests))('%s', async (_, text) => {
     const isFast = await expectSameOutcome([text]);
-    // Node rejects these before there is a request.
-    expect(isFast).toBe(text.length > 16_384);
+    expect(isFast).toBe(false);
   });
 
   test('a body that comes late', async () => {
