@@ -51,7 +51,7 @@ test.each([
 });
 
 test.each([
-  ['Define fewer services', { services: Array.from({ length: 501 }, (_, at) => ({ name: `web-${at}` })) }, []],
+  ['Define fewer services', { services: Array.from({ length: 1_001 }, (_, at) => ({ name: `web-${at}` })) }, []],
   ['set client_addr to an address of this machine', { client_addr: '192.0.2.77' }, []],
   ['ports.http and ports.dns are both 8600', { ports: { http: 8600 } }, []],
   ['cannot use the data directory', {}, ['--data-dir', import.meta.filename]],
