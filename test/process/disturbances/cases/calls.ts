@@ -134,6 +134,8 @@ export const callCases: readonly Case[] = [
   {
     title: 'two busy instances give 429 to one user',
     lostBy: '0.6.0',
+    // A burst of 429 can pause a healthy instance for a moment, which costs a few of the 400 calls.
+    noise: { failedCalls: 20 },
     run: withEachLibrary({ size: 2 }, async ({ trial, traffic }) => {
       // The two instances can take twelve checkouts at a time, but one instance cannot take these ten.
       const lanes = Array.from({ length: 10 }, (_, lane) => lane);
