@@ -43,6 +43,12 @@ const since: Readonly<Record<string, Changes>> = {
         path: /^body\[\+\]$/,
         when: ({ built }) => Object(built).check === 'checks' && Object(built).result === 'warning',
       },
+      {
+        reason: 'Corrected: Consul sends no empty Proxy below agent/, and a typed Java client could not parse it.',
+        title: /GET \/agent/,
+        path: /\.Proxy$/,
+        when: ({ released, built }) => built === undefined && JSON.stringify(released) === '{}',
+      },
     ],
   },
 };
