@@ -1,7 +1,7 @@
 import { defineConfig } from 'vite';
 
 const sharedModules =
-  /\/src\/ui\/(main|parts\/(copy|field-name|instance-id|on-demand|sources|frame\/page-title|lists\/natural-order)|access\/use-response)\.tsx?$/;
+  /\/src\/ui\/(main|parts\/(copy|instance-id|on-demand|sources|frame\/page-title|lists\/natural-order)|access\/use-response)\.tsx?$/;
 
 /** The page of a service needs all of these small modules, and they compress better together. */
 const instanceModules =

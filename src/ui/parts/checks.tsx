@@ -1,8 +1,6 @@
-import { type CheckRecord, type CheckStatus, isProbed } from '../../shared/model/checks/checks.ts';
-import { resultText } from '../../shared/model/differences.ts';
+import type { CheckRecord, CheckStatus } from '../../shared/model/checks/checks.ts';
 import { silenceText, silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
 import type { InstanceRecord } from '../../shared/model/records.ts';
-import { exactDuration } from './time.tsx';
 
 type Checked = Pick<InstanceRecord, 'checks'>;
 
@@ -41,16 +39,4 @@ export function CheckText({ check, of, isPast = false }: CheckTextProps) {
       <bdi>{output}</bdi>
     </>
   );
-}
-
-/** Lists the result, the target and the options of each check as name-value pairs, for the details of a record. */
-export function fieldsOfChecks({ checks = [] }: Checked): readonly (readonly [string, string])[] {
-  return checks.flatMap(({ id, type, target, interval, timeout, status, output, since, ...options }) => {
-    const probe = `${type} ${target} every ${exactDuration(interval)}, timeout ${exactDuration(timeout)}`;
-    const fields = { since, ...(isProbed({ type }) && { probe }), ...options };
-    return [
-      [`checks.${id}`, resultText({ status, output })] as const,
-      ...Object.entries(fields).map(([name, value]) => [`checks.${id}.${name}`, String(value)] as const),
-    ];
-  });
 }

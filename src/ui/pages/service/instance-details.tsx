@@ -5,7 +5,7 @@ import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../shared/model/records.ts';
 import { fields, shownFields } from '../../../shared/model/stored/fields.ts';
 import { toolsIn } from '../../../shared/search/listed-tools.ts';
-import { fieldsOfChecks } from '../../parts/checks.tsx';
+import { fieldsOfChecks } from '../../parts/check-fields.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { FieldLabel } from '../../parts/field-name.tsx';
 

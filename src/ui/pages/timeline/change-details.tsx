@@ -3,7 +3,7 @@ import { differences, fieldsOf } from '../../../shared/model/differences.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
 import { shownFields } from '../../../shared/model/stored/fields.ts';
-import { fieldsOfChecks } from '../../parts/checks.tsx';
+import { fieldsOfChecks } from '../../parts/check-fields.ts';
 import { FieldLabel } from '../../parts/field-name.tsx';
 import { Since } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';
