@@ -481,7 +481,7 @@ class MissingService(Judged):
 
 
 class _OptionalOfGraph(TypedDict, total=False):
-    #: The previews, which the other fields omit. Each has an ``environment``, a ``base``, ``since``, ``services`` and ``missing``.
+    #: The previews, which the other fields omit. Each has ``environment``, ``base``, ``since``, ``services`` and ``missing``.
     previews: List[Dict[str, Any]]
 
 
