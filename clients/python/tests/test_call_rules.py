@@ -10,7 +10,7 @@ import threading
 import unittest
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Dict, List, Optional, Set
+from typing import Any, Dict, List, Optional, Set, cast
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -55,8 +55,7 @@ class Scene:
     def begin(self, step: Any, path: str = "/") -> Call:
         self.balancer.update(self.records)
         address = f"http://{step['at']}" if "at" in step else None
-        method, is_stream = step.get("method", "GET"), "stream" in step
-        call = Call(self.balancer, method, path, "", step.get("key"), step.get("session"), address, is_stream=is_stream)
+        call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"), address)
         call.is_final = step.get("stream") == "read"
         return call
 
@@ -255,6 +254,14 @@ class Lookups(unittest.TestCase):
             self.assertNotIn(target.address, self.reached(url, 200))
         target.breaker.reset()
         self.assertEqual(self.reached(url, 200, 200), [target.address] * 2)
+
+    def test_only_the_location_of_an_accepted_request_stays_with_a_drained_instance(self) -> None:
+        target = self.begin().target
+        with mock.patch.dict(cast(Any, target.record), draining=True):
+            for status in (202, 303):
+                self.redirect(target, f"/jobs/{status}", status)
+            reached = {status: self.reached(f"{target.address}/jobs/{status}", 200) for status in (202, 303)}
+        self.assertEqual({status: each == [target.address] for status, each in reached.items()}, {202: True, 303: False})
 
     def test_the_location_of_an_accepted_request_changes_only_if_it_has_the_base_path(self) -> None:
         plain, below = self.begin().target, self.add("shop", "http://h:1/api").target

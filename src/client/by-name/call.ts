@@ -61,9 +61,10 @@ export class BalancedCall {
     this.#request = `${method} ${resource}`;
     this.#isSafe = isSafe(method, hasIdempotencyKey);
     this.#owner = session === null ? undefined : balancer.ownerOf(session);
-    const mayLeave = this.#isSafe && !isBodyUsed && !this.#owner;
-    this.#linked = address === undefined ? undefined : findLinked(outsiders ?? balancer, address, mayLeave);
-    const target = this.#linked?.chooseFirst(balancer) ?? this.#owner ?? balancer.choose();
+    this.#linked = address === undefined ? undefined : findLinked(outsiders ?? balancer, address, !this.#owner);
+    // Another instance could accept a write that belongs to the linked one, such as the next part of an upload.
+    const linked = safeMethods.has(method) ? this.#linked?.chooseReader(balancer, resource) : this.#linked?.target;
+    const target = linked ?? this.#owner ?? balancer.choose();
     if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;

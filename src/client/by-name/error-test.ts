@@ -17,6 +17,10 @@ export class ErrorHistory {
     return count;
   }
 
+  get hasMostlyErrors(): boolean {
+    return this.errors >= errorsOfOutlier;
+  }
+
   add(isError: boolean): void {
     this.#bits = ((this.#bits << 1) | Number(isError)) % 2 ** windowSize;
   }
@@ -25,13 +29,15 @@ export class ErrorHistory {
 export class ErrorTest {
   readonly #cusum = new CusumTest();
   #siblings = 0;
-  /** How many of the siblings have a recent error. */
-  #withErrors = 0;
+  #working = new Set<ErrorHistory>();
 
-  /** Takes the instances that may get calls. */
-  update(siblings: readonly ErrorHistory[]): void {
+  /**
+   * @param siblings the instances that may get calls
+   * @param working those of the siblings that could take over the calls of a paused instance
+   */
+  update(siblings: readonly ErrorHistory[], working: readonly ErrorHistory[]): void {
     this.#siblings = siblings.length;
-    this.#withErrors = siblings.filter(({ errors }) => errors > 0).length;
+    this.#working = new Set(working);
     this.#cusum.update(siblings.map(({ evidence }) => evidence));
   }
 
@@ -40,16 +46,18 @@ export class ErrorTest {
    * @returns whether one more error could make the evidence enough
    */
   note(own: ErrorHistory, isError: boolean): boolean {
-    const hadErrors = own.errors > 0;
     own.add(isError);
-    this.#withErrors += Number(own.errors > 0) - Number(hadErrors);
     return this.#cusum.note(own.evidence, isError);
   }
 
+  setWorking(own: ErrorHistory, isWorking: boolean): void {
+    if (isWorking) this.#working.add(own);
+    else this.#working.delete(own);
+  }
+
   standsOut(own: ErrorHistory): boolean {
-    const isImprobable = own.errors >= errorsOfOutlier && own.evidence.isEnough;
+    const isImprobable = own.hasMostlyErrors && own.evidence.isEnough;
     const others = this.#siblings - 1;
-    const working = this.#siblings - this.#withErrors;
-    return isImprobable && others > 0 && 2 * working >= others;
+    return isImprobable && others > 0 && 2 * this.#working.size >= others;
   }
 }

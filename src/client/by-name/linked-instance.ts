@@ -5,16 +5,17 @@
  */
 
 import type { Balancer, Target } from './balancer.ts';
-import { isRejection, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
+import { isRedirect, isRejection, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 import { toServiceUrl } from './service-urls.ts';
 
 /**
  * - `preferred`: the call has begun at the instance, and may leave it
- * - `skipped`: the call has begun elsewhere, and the instance has not seen it
+ * - `spared`: the call has begun elsewhere, because the instance drains although it works
+ * - `skipped`: the call has begun elsewhere, because the instance is paused or unhealthy
  * - `failed`: the instance could not serve the call, which goes on elsewhere
  * - `final`: the instance's response is the result of the call, and the call never goes back to it
  */
-type Stage = 'preferred' | 'skipped' | 'failed' | 'final';
+type Stage = 'preferred' | 'spared' | 'skipped' | 'failed' | 'final';
 
 /** The instance that the URL of one call means. */
 export class LinkedInstance {
@@ -23,7 +24,7 @@ export class LinkedInstance {
   readonly balancer: Balancer;
   #stage: Stage;
 
-  /** @param mayLeave whether the request can be sent to several instances, one after another */
+  /** @param mayLeave whether the call may continue by name after the instance has seen it */
   constructor(target: Target, balancer: Balancer, mayLeave: boolean) {
     this.target = target;
     this.balancer = balancer;
@@ -35,13 +36,18 @@ export class LinkedInstance {
     return breaker === this.target.breaker;
   }
 
-  /** Returns the instance for the first attempt. A substitute comes from the balancer of the call. */
-  chooseFirst(balancer: Balancer): Target {
+  /**
+   * Returns the instance for the first attempt of a request that only reads. A substitute comes from the balancer of the call.
+   * @param resource the path and the query
+   */
+  chooseReader(balancer: Balancer, resource: string): Target {
     const nowMs = balancer.settings.facilities.monotonicMs();
-    if (this.#stage === 'final' || !isInTrouble(this.target, nowMs)) return this.target;
+    const isWorking = works(this.target, nowMs);
+    const staysInUse = !this.target.record.draining || balancer.hasJob(resource);
+    if (this.#stage === 'final' || (isWorking && staysInUse)) return this.target;
     const substitute = balancer.chooseAnother(({ address }) => address === this.target.address);
-    if (!substitute || isInTrouble(substitute, nowMs)) return this.target;
-    this.#stage = 'skipped';
+    if (!substitute || substitute.record.draining || !works(substitute, nowMs)) return this.target;
+    this.#stage = isWorking ? 'spared' : 'skipped';
     return substitute;
   }
 
@@ -57,10 +63,13 @@ export class LinkedInstance {
    * @param location the header `Location`, if the response is a redirect
    */
   returnsAfter(outcome: Outcome, location: string | null): boolean {
-    if (this.#stage !== 'skipped' && this.#stage !== 'failed') return false;
-    const isLastResort = this.#stage === 'skipped' && (isUnseen(outcome) || isUnserved(outcome));
+    const stage = this.#stage;
     this.#stage = 'final';
-    return isLastResort || isRejection(outcome) || this.#isTargetOf(location);
+    if (stage === 'preferred' || stage === 'final') return false;
+    if (isUnseen(outcome) || isUnserved(outcome)) return stage !== 'failed';
+    // An instance that lacks a result may redirect to another page, and the caller would take that page for the result.
+    if (isRedirect(outcome)) return stage === 'spared' || this.#isTargetOf(location);
+    return isRejection(outcome);
   }
 
   /** The replicas of a shard redirect to its owner, so a call that stayed with them would go round in a circle. */
@@ -72,6 +81,6 @@ export class LinkedInstance {
   }
 }
 
-function isInTrouble({ record, breaker }: Target, nowMs: number): boolean {
-  return record.draining === true || record.status === 'unhealthy' || !breaker.isAvailable(nowMs);
+function works({ record, breaker }: Target, nowMs: number): boolean {
+  return record.status !== 'unhealthy' && breaker.isAvailable(nowMs);
 }

@@ -40,9 +40,9 @@ export function isErrorStatus(outcome: Outcome): boolean {
   return outcome === 500 || outcome === 429;
 }
 
-/** Whether the instance does not know the resource, the cursor or the credential that the request names. */
+/** Whether the response can mean that the instance does not know the resource, the cursor or the credential that the request names. */
 export function isRejection(outcome: Outcome): boolean {
-  return typeof outcome === 'number' && outcome >= 400 && outcome < 500 && outcome !== 429;
+  return typeof outcome === 'number' && outcome >= 400 && outcome <= 500 && outcome !== 429;
 }
 
 /** Whether this is one of the statuses that the Fetch standard calls a redirect. */

@@ -73,8 +73,10 @@ export class OutlierDetector {
     this.#siblings = new Set(siblings);
     this.#outliers = siblings.filter(({ isOutlier }) => isOutlier).length;
     this.#steady = siblings.filter(({ untilSteady }) => untilSteady === 0).length;
-    this.#errorTest.update(siblings.map(({ ofErrors }) => ofErrors));
-    this.#serverErrorTest.update(siblings.map(({ ofServerErrors }) => ofServerErrors));
+    const errorsOf = ({ ofErrors }: RecentResponses): ErrorHistory => ofErrors;
+    const serverErrorsOf = ({ ofServerErrors }: RecentResponses): ErrorHistory => ofServerErrors;
+    this.#errorTest.update(siblings.map(errorsOf), siblings.filter(hasNoErrors).map(errorsOf));
+    this.#serverErrorTest.update(siblings.map(serverErrorsOf), siblings.filter(servesMostCalls).map(serverErrorsOf));
     this.#unservedTest.update(siblings.map(({ ofUnserved }) => ofUnserved));
     for (const each of this.#doubted.keys()) if (!this.#siblings.has(each)) this.#doubted.delete(each);
   }
@@ -132,6 +134,8 @@ export class OutlierDetector {
     const { ofErrors, ofServerErrors } = responses;
     const isSuspect = this.#errorTest.note(ofErrors, isErrorStatus(outcome));
     const isSuspectByServerErrors = outcome !== 429 && this.#serverErrorTest.note(ofServerErrors, outcome === 500);
+    this.#errorTest.setWorking(ofErrors, hasNoErrors(responses));
+    this.#serverErrorTest.setWorking(ofServerErrors, servesMostCalls(responses));
     const standsOut = this.#errorTest.standsOut(ofErrors) || this.#serverErrorTest.standsOut(ofServerErrors);
     this.#outliers -= Number(responses.isOutlier);
     const hasRoom = 2 * (this.#outliers + 1) <= this.#siblings.size;
@@ -155,6 +159,15 @@ export class OutlierDetector {
     }
     this.#doubted.clear();
   }
+}
+
+function hasNoErrors({ ofErrors }: RecentResponses): boolean {
+  return ofErrors.errors === 0;
+}
+
+/** An instance whose quota is used up gives no 500 either, but it cannot take over the calls of another one. */
+function servesMostCalls({ ofErrors, ofServerErrors }: RecentResponses): boolean {
+  return ofServerErrors.errors === 0 && !ofErrors.hasMostlyErrors;
 }
 
 function isServed(outcome: Outcome | undefined): boolean {

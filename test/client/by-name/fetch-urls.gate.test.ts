@@ -179,6 +179,20 @@ test('a returned redirect leaves an instance that fails, and goes back if the ot
   expect(await reached()).toEqual(new Set(id));
 });
 
+test('a drained instance gets the polls of the job that it has accepted, but no other links', async () => {
+  const { client, add } = await billing('closed');
+  const REST = await listening((response, { method }) =>
+    response.writeHead(method === 'POST' ? 202 : 200, { location: '/jobs/7' }).end('owner'),
+  );
+  await add('owner', 'closed', { name: 'jobs', interfaces: { REST } });
+  const call = fetchByName(client);
+  const accepted = await call('http://jobs/', post);
+  await add('other', (response) => response.end('pending'), { name: 'jobs' });
+  await client.setMaintenance({ name: 'jobs', id: 'owner', draining: true });
+  await expect.poll(() => textOf(call(`${REST}/page/2`))).toBe('pending');
+  expect(await textOf(call(new URL(accepted.headers.get('location') ?? '', accepted.url)))).toBe('owner');
+});
+
 test('a redirect to the drained owner of a shard reaches that owner', async () => {
   const { client, add } = await billing('closed');
   const REST = await listening((response) => response.end('owner'));

@@ -77,7 +77,7 @@ class ServiceMiddleware:
         request.proxy = None
         stalls = get_stall_detector()
         call = await self._services.begin_async(
-            named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers, is_stream
+            named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers
         )
         stalls.enter()
         try:

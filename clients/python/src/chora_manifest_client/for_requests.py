@@ -80,9 +80,8 @@ class ServiceAdapter(HTTPAdapter):
     ) -> requests.Response:
         """Ignores ``proxies``, because the session has chosen them for the name of the service and not for an instance."""
         named = urlsplit(request.url or "")
-        headers, method = request.headers, request.method or ""
-        is_stream = request.body is not None and not isinstance(request.body, (bytes, bytearray, str))
-        call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, method, headers, is_stream)
+        headers = request.headers
+        call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, request.method or "", headers)
         try:
             attempt = requests.PreparedRequest()
             vars(attempt).update(vars(request))

@@ -26,6 +26,9 @@ _SAMPLE_SIZE = 16
 #: A balancer remembers at least half of this many MCP sessions, and forgets those that were not used for longest.
 _MAX_SESSIONS = 20_000
 
+#: A balancer remembers the latest jobs: at most this many, and at least half as many.
+_MAX_JOBS = 2_000
+
 Targets = Sequence[Target]
 Condition = Callable[[Target], bool]
 
@@ -55,6 +58,9 @@ class Balancer:
         self.targets: Dict[str, Target] = {}
         #: The id of the instance that has issued each ``Mcp-Session-Id``.
         self._sessions: RecentMap[str] = RecentMap(_MAX_SESSIONS)
+        #: The path and the query of each ``Location`` of a 202. An instance drains to finish its jobs, and another one may
+        #: call them pending for ever.
+        self.jobs: RecentMap[bool] = RecentMap(_MAX_JOBS)
         self._outliers = OutlierDetector()
         self._rotation = Rotation(settings.random)
         #: A second rotation spreads the turns of avoided instances. With only one, the same neighbour would get them all.

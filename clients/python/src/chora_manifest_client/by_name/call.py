@@ -45,7 +45,6 @@ class Call:
         session: Optional[str],
         address: Optional[str] = None,
         outsiders: Optional[Balancer] = None,
-        is_stream: bool = False,
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
@@ -54,7 +53,6 @@ class Call:
             session: the value of the header ``Mcp-Session-Id``.
             address: the registered address of the instance that the URL means, as after a redirect.
             outsiders: has the instance at ``address`` if the caller's filter leaves that instance out.
-            is_stream: whether the body can be read only once.
         """
         self._request = f"{method} {path}?{query}"
         #: Whether the request may be sent again although an instance may have seen it.
@@ -62,10 +60,13 @@ class Call:
         with balancer.lock:
             #: The instance that has issued the session. Another instance's 404 would make the caller give the session up.
             self._owner = balancer.owner_of(session) if session else None
-            if address and (listed := (outsiders or balancer).listed_at(address)):
-                may_leave = self._is_safe and not is_stream and not self._owner
-                self._linked = LinkedInstance(listed, outsiders or balancer, may_leave)
-            target = self._linked.choose_first(balancer) if self._linked else self._owner or balancer.choose()
+            target = (outsiders or balancer).listed_at(address) if address else None
+            if target:
+                self._linked = LinkedInstance(target, outsiders or balancer, may_leave=not self._owner)
+                # Another instance could accept a write that belongs to the linked one, such as the next part of an upload.
+                if method in _SAFE_METHODS:
+                    target = self._linked.choose_reader(balancer, path, query)
+            target = target or self._owner or balancer.choose()
             if target is None:
                 raise _no_instance(balancer)
             target.breaker.in_flight += 1

@@ -30,7 +30,6 @@ Registry = Union[CachedRegistry, ManifestClient]
 #: If the watch is behind, a call waits this long for the registry, and then uses the last known instances. A longer wait
 #: would exceed the time limit of the call's own caller.
 _REFRESH_SECONDS = 0.25
-Headers = Mapping[str, Any]
 ServiceFilters = Optional[Mapping[str, InstanceFilters]]
 
 
@@ -63,9 +62,7 @@ class CalledServices:
         self._group = group_of(self._cache, interface, zone, reporter_of(self._client, report_as))
         self._not_found = not_found
 
-    def begin(
-        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Headers, is_stream: bool = False
-    ) -> Call:
+    def begin(self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]) -> Call:
         """Begins a call with the current instances. ``headers`` must find names in lower case."""
         path, link = resolve_dots(path), None
         service = self._current(scheme, authority)
@@ -76,10 +73,10 @@ class CalledServices:
             service = self._current("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
                 service.rereading.read(self._cache)
-        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers, is_stream)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
     async def begin_async(
-        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Headers, is_stream: bool = False
+        self, scheme: str, authority: str, path: str, query: str, method: str, headers: Mapping[str, Any]
     ) -> Call:
         path, link = resolve_dots(path), None
         service = await self._current_async(scheme, authority)
@@ -90,7 +87,7 @@ class CalledServices:
             service = await self._current_async("http", link.target.record["name"]) if link else service
             if service and not service.balancer.targets:
                 await service.rereading.read_async(self._cache)
-        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers, is_stream)
+        return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
     def resumes(self, call: Call) -> bool:
         """Reads the instances again if a call has run out of them. Returns whether another attempt has begun."""
@@ -141,6 +138,8 @@ class CalledServices:
         # A server that was called with another ``Host`` may mean the whole service by that host.
         if origin == normalize_origin(link.target.scheme, link.target.authority):
             note_redirect(link, status)
+        if status == 202:
+            self._named(link.target.record["name"]).balancer.jobs.set((link.path, link.query), True)
         # No library follows a 202, so its location changes only if the program would repeat the base path.
         if status == 202 and not (target.prefix and location.startswith(target.prefix)):
             return location
@@ -176,14 +175,7 @@ class CalledServices:
         return self._group.add(name, self._filtered.get(name) or self._cache._instances_of(name, {}))
 
     def _begin(
-        self,
-        service: CalledService,
-        link: Optional[Link],
-        method: str,
-        path: str,
-        query: str,
-        headers: Headers,
-        is_stream: bool,
+        self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
     ) -> Call:
         redirect = followed_redirect(method, service.balancer.name, path, query)
         meant = link.target if link else redirect.target if redirect else None
@@ -194,7 +186,7 @@ class CalledServices:
             end_redirect()
         has_key, session = bool(headers.get("idempotency-key")), headers.get("mcp-session-id")
         try:
-            return Call(service.balancer, method, path, query, has_key, session, address, outsiders, is_stream)
+            return Call(service.balancer, method, path, query, has_key, session, address, outsiders)
         except ServiceNotFoundError as error:
             raise self._not_found(error.error_code, error.message, value=error.value) from None
 

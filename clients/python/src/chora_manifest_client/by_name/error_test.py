@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Sequence
+from typing import Sequence, Set
 
 from .cusum import CusumTest, Evidence
 
@@ -19,6 +19,10 @@ class ErrorHistory:
         self._bits = 0
         self.errors = 0
 
+    @property
+    def has_mostly_errors(self) -> bool:
+        return self.errors >= _ERRORS_OF_OUTLIER
+
     def add(self, is_error: bool) -> None:
         self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)
         self.errors = bin(self._bits).count("1")
@@ -28,24 +32,26 @@ class ErrorTest:
     def __init__(self) -> None:
         self._cusum = CusumTest()
         self._siblings = 0
-        #: How many of the siblings have a recent error.
-        self._with_errors = 0
+        self._working: Set[ErrorHistory] = set()
 
-    def update(self, siblings: Sequence[ErrorHistory]) -> None:
-        """Takes the instances that may get calls."""
-        self._siblings = len(siblings)
-        self._with_errors = sum(each.errors > 0 for each in siblings)
+    def update(self, siblings: Sequence[ErrorHistory], working: Sequence[ErrorHistory]) -> None:
+        """Takes the instances that may get calls, and those of them that could take over the calls of a paused instance."""
+        self._siblings, self._working = len(siblings), set(working)
         self._cusum.update([each.evidence for each in siblings])
 
     def note(self, own: ErrorHistory, is_error: bool) -> bool:
         """Notes a response of one of the siblings. Returns whether one more error could make the evidence enough."""
-        had_errors = own.errors > 0
-        if is_error or had_errors:
+        if is_error or own.errors:
             own.add(is_error)
-            self._with_errors += (own.errors > 0) - had_errors
         return self._cusum.note(own.evidence, is_error)
 
+    def set_working(self, own: ErrorHistory, is_working: bool) -> None:
+        if is_working:
+            self._working.add(own)
+        else:
+            self._working.discard(own)
+
     def stands_out(self, own: ErrorHistory) -> bool:
-        is_improbable = own.errors >= _ERRORS_OF_OUTLIER and own.evidence.is_enough
-        others, working = self._siblings - 1, self._siblings - self._with_errors
-        return is_improbable and others > 0 and 2 * working >= others
+        is_improbable = own.has_mostly_errors and own.evidence.is_enough
+        others = self._siblings - 1
+        return is_improbable and others > 0 and 2 * len(self._working) >= others

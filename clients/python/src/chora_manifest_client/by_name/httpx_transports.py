@@ -91,11 +91,9 @@ class _Transport:
         path, _, query = url.raw_path.decode("ascii").partition("?")
         return url.scheme, url.netloc.decode("ascii"), path, query
 
-    def _is_stream(self, request: Any) -> bool:
-        return not isinstance(request.stream, self._library.ByteStream)
-
     def _body(self, call: Call, request: Any) -> Any:
-        stream, is_stream = request.stream, self._is_stream(request)
+        stream = request.stream
+        is_stream = not isinstance(stream, self._library.ByteStream)
         if is_stream or sum(map(len, stream)) > PIECE_BYTES:
             return _upload_class(self._library)(call, stream, is_stream)
         return stream
@@ -142,7 +140,7 @@ def _location_of(response: Any, call: Call, attempt: Any) -> Optional[Tuple[Targ
 class SyncTransport(_Transport):
     def handle_request(self, request: Any) -> Any:
         scheme, authority, path, query = self._split_url(request)
-        call = self._services.begin(scheme, authority, path, query, request.method, request.headers, self._is_stream(request))
+        call = self._services.begin(scheme, authority, path, query, request.method, request.headers)
         try:
             body = self._body(call, request)
             while True:
@@ -175,8 +173,7 @@ class AsyncTransport(_Transport):
     async def handle_async_request(self, request: Any) -> Any:
         scheme, authority, path, query = self._split_url(request)
         stalls = get_stall_detector()
-        is_stream = self._is_stream(request)
-        call = await self._services.begin_async(scheme, authority, path, query, request.method, request.headers, is_stream)
+        call = await self._services.begin_async(scheme, authority, path, query, request.method, request.headers)
         stalls.enter()
         try:
             body = self._body(call, request)

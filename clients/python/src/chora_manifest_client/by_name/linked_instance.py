@@ -11,21 +11,22 @@ from typing import Literal, Optional
 from urllib.parse import urlsplit
 
 from .balancer import Balancer
-from .outcomes import UNSEEN, UNSERVED, Outcome, is_rejection
+from .outcomes import REDIRECTS, UNSEEN, UNSERVED, Outcome, is_rejection
 from .target import Target, normalize_origin
 
 #: - ``preferred``: the call has begun at the instance, and may leave it
-#: - ``skipped``: the call has begun elsewhere, and the instance has not seen it
+#: - ``spared``: the call has begun elsewhere, because the instance drains although it works
+#: - ``skipped``: the call has begun elsewhere, because the instance is paused or unhealthy
 #: - ``failed``: the instance could not serve the call, which goes on elsewhere
 #: - ``final``: the instance's response is the result of the call, and the call never goes back to it
-_Stage = Literal["preferred", "skipped", "failed", "final"]
+_Stage = Literal["preferred", "spared", "skipped", "failed", "final"]
 
 
 class LinkedInstance:
     """The instance that the URL of one call means."""
 
     def __init__(self, target: Target, balancer: Balancer, may_leave: bool) -> None:
-        """``may_leave`` says whether the request can be sent to several instances, one after another."""
+        """``may_leave`` says whether the call may continue by name after the instance has seen it."""
         self.target = target
         #: The balancer that lists the instance, and must learn the outcome of an attempt there.
         self.balancer = balancer
@@ -35,14 +36,16 @@ class LinkedInstance:
         """Compares the breakers, because a change of an instance replaces its target."""
         return target.breaker is self.target.breaker
 
-    def choose_first(self, balancer: Balancer) -> Target:
-        """Returns the instance for the first attempt. A substitute comes from the balancer of the call."""
-        if self._stage == "final" or not _is_in_trouble(self.target):
+    def choose_reader(self, balancer: Balancer, path: str, query: str) -> Target:
+        """Returns the instance for the first attempt of a request that only reads. A substitute comes from ``balancer``."""
+        is_working = _works(self.target)
+        stays_in_use = not self.target.record.get("draining") or balancer.jobs.get((path, query))
+        if self._stage == "final" or (is_working and stays_in_use):
             return self.target
         substitute = balancer.choose_another(lambda each: each.address == self.target.address)
-        if substitute is None or _is_in_trouble(substitute):
+        if substitute is None or substitute.record.get("draining") or not _works(substitute):
             return self.target
-        self._stage = "skipped"
+        self._stage = "spared" if is_working else "skipped"
         return substitute
 
     def leaves_after(self, outcome: Outcome) -> bool:
@@ -57,11 +60,15 @@ class LinkedInstance:
         Args:
             location: the header ``Location``, if the response is a redirect.
         """
-        if self._stage not in ("skipped", "failed"):
+        stage, self._stage = self._stage, "final"
+        if stage in ("preferred", "final"):
             return False
-        is_last_resort = self._stage == "skipped" and (outcome in UNSEEN or outcome in UNSERVED)
-        self._stage = "final"
-        return is_last_resort or is_rejection(outcome) or self._is_target_of(location or "")
+        if outcome in UNSEEN or outcome in UNSERVED:
+            return stage != "failed"
+        # An instance that lacks a result may redirect to another page, and the caller would take that page for the result.
+        if outcome in REDIRECTS:
+            return stage == "spared" or self._is_target_of(location or "")
+        return is_rejection(outcome)
 
     def _is_target_of(self, location: str) -> bool:
         """The replicas of a shard redirect to its owner, so a call that stayed with them would go round in a circle."""
@@ -74,6 +81,5 @@ class LinkedInstance:
         return is_own and target.named_path_and_query(url.path or "/", url.query) is not None
 
 
-def _is_in_trouble(target: Target) -> bool:
-    record = target.record
-    return bool(record.get("draining")) or record["status"] == "unhealthy" or not target.breaker.is_available()
+def _works(target: Target) -> bool:
+    return target.record["status"] != "unhealthy" and target.breaker.is_available()

@@ -35,8 +35,8 @@ _FAILURES["misdirected"] = "connection"
 
 
 def is_rejection(outcome: Outcome) -> bool:
-    """Returns whether the instance does not know the resource, the cursor or the credential that the request names."""
-    return isinstance(outcome, int) and 400 <= outcome < 500 and outcome != 429
+    """Returns whether the response can mean that the instance does not know the resource, cursor or credential of a request."""
+    return isinstance(outcome, int) and 400 <= outcome <= 500 and outcome != 429
 
 
 def failure_of(outcome: Outcome) -> Optional[str]:

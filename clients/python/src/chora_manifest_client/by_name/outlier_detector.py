@@ -77,8 +77,10 @@ class OutlierDetector:
         self._siblings = frozenset(siblings)
         self._outliers = sum(each.is_outlier for each in siblings)
         self._steady = sum(not each.until_steady for each in siblings)
-        self._error_test.update([each.of_errors for each in siblings])
-        self._server_error_test.update([each.of_server_errors for each in siblings])
+        errors = [each.of_errors for each in siblings]
+        self._error_test.update(errors, [each for each in errors if not each.errors])
+        serving = [each.of_server_errors for each in siblings if _serves_most_calls(each)]
+        self._server_error_test.update([each.of_server_errors for each in siblings], serving)
         self._unserved_test.update([each.of_unserved for each in siblings])
         self._doubted = {each: breaker for each, breaker in self._doubted.items() if each in self._siblings}
 
@@ -142,6 +144,8 @@ class OutlierDetector:
         errors, server_errors = responses.of_errors, responses.of_server_errors
         is_suspect = self._error_test.note(errors, outcome in ERROR_STATUSES)
         is_suspect_by_server_errors = outcome != 429 and self._server_error_test.note(server_errors, outcome == 500)
+        self._error_test.set_working(errors, not errors.errors)
+        self._server_error_test.set_working(server_errors, _serves_most_calls(responses))
         stands_out = self._error_test.stands_out(errors) or self._server_error_test.stands_out(server_errors)
         self._outliers -= responses.is_outlier
         has_room = 2 * (self._outliers + 1) <= len(self._siblings)
@@ -160,3 +164,8 @@ class OutlierDetector:
             self._outliers -= responses.is_outlier
             responses.is_outlier = responses.has_just_failed = False
             responses.of_errors.evidence.sum = responses.of_server_errors.evidence.sum = responses.of_unserved.sum = 0
+
+
+def _serves_most_calls(responses: RecentResponses) -> bool:
+    """An instance whose quota is used up gives no 500 either, but it cannot take over the calls of another one."""
+    return not responses.of_server_errors.errors and not responses.of_errors.has_mostly_errors
