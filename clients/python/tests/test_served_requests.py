@@ -147,15 +147,17 @@ class HttpServer(Wsgiref):
         self.expect_clean_end()
         self.assertEqual(self.output.count("lifespan ended"), self.kind == "uvicorn")
 
-    def test_cuts_off_a_stream_that_is_older_than_the_grace_before_the_grace_ends(self) -> None:
+    def test_cuts_off_a_feed_with_a_stream_that_is_older_than_the_grace_before_the_grace_ends(self) -> None:
         self.start(grace=8)
         ticker = self.call("GET", "/ticker", EVENTS)
         began = time.monotonic()
         while time.monotonic() - began < 8:
             ticker.readline()
+        young = self.call("GET", "/ticker", EVENTS)
         self.program.send_signal(signal.SIGTERM)
         stopped = time.monotonic()
-        self.expect_error(ticker)
+        for response in (ticker, young):
+            self.expect_error(response)
         self.assertLess(time.monotonic() - stopped, 8)
         self.expect_clean_end()
 

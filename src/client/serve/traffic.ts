@@ -25,6 +25,8 @@ const http2InternalError = 2;
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse | undefined;
+  /** The path and the query as they arrived. A router may change those of the request. */
+  readonly url: string | undefined;
   readonly arrivedMs: number;
   /** When the response to a GET last wrote something, or else when the request arrived. */
   sentMs: number;
@@ -106,7 +108,8 @@ export class Traffic {
     const isHttp1 = request.httpVersionMajor === 1;
     if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
     const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
-    const exchange: Exchange = { request, response, arrivedMs: this.lastArrivalMs, sentMs: this.lastArrivalMs };
+    const arrivedMs = this.lastArrivalMs;
+    const exchange: Exchange = { request, response, url: request.url, arrivedMs, sentMs: arrivedMs };
     if (response && request.method === 'GET') noteWrites(response, exchange);
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
@@ -120,9 +123,16 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  /** @param oldestMs a stream that began before this time counts as endless, even while it sends */
+  /** @param oldestMs a stream that began before this time shows that its URL is a live feed */
   hasFinishingStreams(oldestMs: number): boolean {
-    return [...this.#exchanges.values()].some((exchange) => mayFinish(exchange, oldestMs));
+    const feeds = this.#findFeeds(oldestMs);
+    return [...this.#exchanges.values()].some((exchange) => mayFinish(exchange, feeds));
+  }
+
+  /** A busy feed always has young subscribers too, so the URL decides, and not the age of each stream. */
+  #findFeeds(oldestMs: number): ReadonlySet<string | undefined> {
+    const old = [...this.#exchanges.values()].filter((each) => each.arrivedMs < oldestMs && isEndless(each));
+    return new Set(old.map(({ url }) => url));
   }
 
   /** Resolves when the requests that are open now have ended, except for endless streams. */
@@ -134,8 +144,9 @@ export class Traffic {
 
   /** Cuts off the upgraded connections, and the streams of events for which `hasFinishingStreams` does not wait. */
   cutOffEndlessStreams(oldestMs: number): void {
+    const feeds = this.#findFeeds(oldestMs);
     for (const [channel, exchange] of this.#exchanges)
-      if (isEndless(exchange) && !mayFinish(exchange, oldestMs)) cutOff(channel, exchange);
+      if (isEndless(exchange) && !mayFinish(exchange, feeds)) cutOff(channel, exchange);
   }
 
   closeIdleConnections(): void {
@@ -165,10 +176,10 @@ function noteWrites(response: ServerResponse, exchange: Exchange): void {
   };
 }
 
-/** A young GET stream of events that still sends may well have an end, as the response of a language model does. */
-function mayFinish(exchange: Exchange, oldestMs: number): boolean {
+/** A GET stream of events that still sends may well have an end, as the response of a language model does. */
+function mayFinish(exchange: Exchange, feeds: ReadonlySet<string | undefined>): boolean {
   const isSending = systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
-  return !!exchange.response && isEndless(exchange) && isSending && exchange.arrivedMs >= oldestMs;
+  return !!exchange.response && isEndless(exchange) && isSending && !feeds.has(exchange.url);
 }
 
 /** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */

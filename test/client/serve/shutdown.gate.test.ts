@@ -117,14 +117,15 @@ test('a GET stream of events that is still sending may finish before the clean-u
   expect(close).toHaveReturnedWith(true);
 });
 
-test('a stream that is older than the grace is cut off at once, while a young one beside it finishes', async () => {
+test('a feed with a stream that is older than the grace is cut off at once, while another young stream finishes', async () => {
   const server = createServer(({ url }, response) => sendEvents(response, url === '/feed' ? Infinity : 40)).listen(0);
   const service = await serve(server, {});
   const feed = (await fetch(`${urlOf(server)}feed`)).text();
   const { monotonicMs } = systemFacilities;
   vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => monotonicMs() + 2 * endlessMs);
+  const youngFeed = (await fetch(`${urlOf(server)}feed`)).text();
   const answer = (await fetch(urlOf(server))).text();
-  await Promise.all([expect(feed).rejects.toThrow('terminated'), service.stop()]);
+  await Promise.all([...[feed, youngFeed].map((each) => expect(each).rejects.toThrow('terminated')), service.stop()]);
   expect(await answer).toMatch(/done\n\n$/);
 });
 

@@ -24,6 +24,7 @@ class Exchange(OpenWork):
     def __init__(self, scope: Message) -> None:
         super().__init__(Work.ENDLESS_STREAM if scope["type"] == "websocket" else Work.REQUEST)
         self.scope = scope
+        self.url = scope.get("path"), scope.get("query_string")
         self.task: Any = asyncio.current_task()
         self.is_refused = False
         self.is_cancelled = False

@@ -72,6 +72,7 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
         arrivals.note()
         if not base.parse_request(handler):
             return False
+        state.url = handler.path
         if refusal := refusal_of(handler):
             state.work, state.is_refused = Work.ENDLESS_STREAM, True
             _refuse(handler, refusal)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import math
 import time
-from typing import Tuple
+from typing import Hashable, Sequence, Set, Tuple
 
 #: A stream has this time to react to each step of the stop.
 REACTION_SECONDS = 1.0
@@ -27,7 +27,8 @@ class Work(enum.Enum):
     FINITE_STREAM = enum.auto()
     #: A WebSocket, the events of a GET, or the body of a refused request. The stop ends it after all other work.
     ENDLESS_STREAM = enum.auto()
-    #: The events of a young GET while they are still being sent. They may well have an end, so they can use the grace.
+    #: The events of a GET while they are still being sent, unless they are a live feed.
+    #: They may well have an end, so they can use the grace.
     SENDING_STREAM = enum.auto()
 
 
@@ -51,7 +52,7 @@ class Grace:
 
     @property
     def oldest_stream_at(self) -> float:
-        """A stream that began before this time is taken for a live feed, because it has already outlasted a whole grace."""
+        """A stream that began before this time shows that its URL is a live feed, because it has outlasted a grace."""
         return min(self._began_at, time.monotonic()) - self.seconds
 
     @property
@@ -66,6 +67,8 @@ class OpenWork:
 
     def __init__(self, work: Work = Work.REQUEST) -> None:
         self.work = work
+        #: The path and the query of the request.
+        self.url: Hashable = None
         self.arrived_at = time.monotonic()
         self._sent_at = -math.inf
 
@@ -73,9 +76,15 @@ class OpenWork:
         """Call this when a stream of events sends something."""
         self._sent_at = time.monotonic()
 
-    def present_work(self, grace: Grace) -> Work:
+    def present_work(self, feeds: Set[Hashable]) -> Work:
         is_sending = self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
-        return Work.SENDING_STREAM if is_sending and self.arrived_at >= grace.oldest_stream_at else self.work
+        return Work.SENDING_STREAM if is_sending and self.url not in feeds else self.work
+
+
+def find_feeds(open_work: Sequence[OpenWork], grace: Grace) -> Set[Hashable]:
+    """Returns the URLs of live feeds. A busy feed always has young subscribers too, so the age of each stream cannot decide."""
+    oldest_at = grace.oldest_stream_at
+    return {each.url for each in open_work if each.work is Work.ENDLESS_STREAM and each.arrived_at < oldest_at}
 
 
 def work_of(method: str, content_type: str) -> Work:

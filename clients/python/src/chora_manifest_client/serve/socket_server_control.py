@@ -15,7 +15,7 @@ from typing import Any, Callable, Dict, List
 from .arrivals import Arrivals
 from .cutting import reset, reset_at_close, shut_down
 from .handler_guard import Connection, guarded_handler
-from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work, find_feeds
 
 #: A request may be on its way over a connection that has been idle for less than this time.
 _IDLE_SECONDS = 0.5
@@ -172,4 +172,6 @@ class SocketServerControl:
         return False
 
     def _open(self, *kinds: Work) -> List[socket.socket]:
-        return [request for request, state in self._connections.copy().items() if state.present_work(self._grace) in kinds]
+        connections = self._connections.copy()
+        feeds = find_feeds(list(connections.values()), self._grace)
+        return [request for request, state in connections.items() if state.present_work(feeds) in kinds]

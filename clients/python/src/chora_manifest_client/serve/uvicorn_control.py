@@ -13,7 +13,7 @@ from ..exit_handlers import PROPAGATION_SECONDS
 from .arrivals import Arrivals
 from .asgi_guard import AsgiGuard, Exchange
 from .cutting import reset_at_close
-from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work, find_feeds
 
 _POLL_SECONDS = 0.05
 
@@ -155,7 +155,9 @@ class UvicornControl:
             self._server.server_state.tasks.discard(each.task)
 
     def _open(self, *kinds: Work) -> List[Exchange]:
-        return [each for each in self._guard.open.copy() if each.present_work(self._grace) in kinds] if self._guard else []
+        exchanges = list(self._guard.open.copy()) if self._guard else []
+        feeds = find_feeds(exchanges, self._grace)
+        return [each for each in exchanges if each.present_work(feeds) in kinds]
 
     def _in_loop(self, action: Callable[[], object]) -> bool:
         """Returns false if the server does not run."""
