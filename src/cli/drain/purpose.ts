@@ -15,7 +15,7 @@ import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
 import { ServiceReport } from './service-report.ts';
 import { isAtSiteOf, isInCrashLoop, removalsOf } from './succession.ts';
-import { findClearedWorkers, suspectText } from './suspects.ts';
+import { suspectText, withoutClearedWorkers } from './suspects.ts';
 import type { TargetContext, TargetReading } from './target.ts';
 
 type State =
@@ -120,8 +120,8 @@ export class Purpose {
     const { instances } = seen;
     const nowMs = this.#context.facilities.monotonicMs();
     if (this.#doubt && nowMs >= this.#doubt.untilMs) this.#doubt = undefined;
-    const cleared = findClearedWorkers(instances, this.#doubt?.instances ?? instances);
-    const ids = findSuperseded(instances).flatMap((each) => (cleared.has(each) ? [] : each.id));
+    const suspects = withoutClearedWorkers(findSuperseded(instances), instances, this.#doubt?.instances ?? instances);
+    const ids = suspects.map(({ id }) => id);
     const count = this.#callers.count(seen, report, ids);
     if (hasRoom(count)) return;
     this.#doubt ??= { instances, untilMs: nowMs + maxEvidenceMs };

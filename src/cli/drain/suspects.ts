@@ -7,7 +7,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { findSuperseded } from '../../shared/model/drains/addresses.ts';
 import { environmentOf, isGuarded, whyNotCounted } from '../../shared/model/drains/guard.ts';
 import { shortfallIn } from '../../shared/model/drains/refusal.ts';
-import { serverOf, serversOf, workersOf } from '../../shared/model/drains/servers.ts';
+import { serversOf, workersOf } from '../../shared/model/drains/servers.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../shared/model/records.ts';
 import { countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs } from './held-back.ts';
@@ -23,32 +23,41 @@ const lookMs = 500;
 const patienceMsFor = ({ ttl }: InstanceRecord): number => ttl.heartbeat_interval * 1_000 + lateMs;
 
 /**
- * Returns the workers that have sent a heartbeat since an earlier read, unless their whole server is suspected. A server
- * that recycles its workers always has one that is newer than the heartbeats of the others, so a newer worker must not
- * bring the suspicion back.
+ * Returns the suspects that remain after the heartbeats since an earlier read. A server that recycles its workers always
+ * has one that is newer than the heartbeats of the others, so a newer worker must not bring a suspicion back. But a crash
+ * loop also produces new workers. A recycled worker deregisters and a killed one does not, so a server never counts for more
+ * workers than those of the earlier read that have sent a heartbeat or have left.
  */
-export function findClearedWorkers(
+export function withoutClearedWorkers(
+  suspects: readonly InstanceRecord[],
   instances: readonly InstanceRecord[],
   earlier: readonly InstanceRecord[],
-): ReadonlySet<InstanceRecord> {
-  const heartbeats = new Map(earlier.map(({ id, last_heartbeat }) => [id, last_heartbeat]));
-  const workers = serversOf(instances).flatMap((server) => (server.isSuspected ? [] : server.instances));
-  return new Set(workers.filter((each) => serverOf(each) && heartbeats.get(each.id) !== each.last_heartbeat));
+): InstanceRecord[] {
+  const heartbeatsOf = (records: readonly InstanceRecord[]) =>
+    new Map(records.map(({ id, last_heartbeat }) => [id, last_heartbeat]));
+  const [before, now] = [heartbeatsOf(earlier), heartbeatsOf(instances)];
+  const hasChanged = ({ id }: InstanceRecord): boolean => before.get(id) !== now.get(id);
+  const counts = (each: InstanceRecord): boolean => whyNotCounted(each) === null;
+  const cleared = serversOf(instances).flatMap(({ instances: workers, isSuspected }) => {
+    const doubted = workers.filter((each) => suspects.includes(each) && counts(each));
+    const [any] = doubted;
+    if (!any || isSuspected) return [];
+    const proven = workersOf(any, earlier).filter((each) => counts(each) && hasChanged(each)).length;
+    const undoubted = workers.filter(counts).length - doubted.length;
+    return doubted.filter(hasChanged).slice(0, Math.max(0, proven - undoubted));
+  });
+  return suspects.filter((each) => !cleared.includes(each));
 }
 
-/**
- * Returns the suspected servers' instances, and the workers that have been silent since their server got another one.
- * @param first the instances at the beginning of the command
- */
-function suspectsAmong(instances: readonly InstanceRecord[], first: readonly InstanceRecord[]): InstanceRecord[] {
-  const cleared = findClearedWorkers(instances, first);
+/** Returns the suspected servers' instances, and the workers that have been silent since their server got another one. */
+function suspectsAmong(instances: readonly InstanceRecord[]): InstanceRecord[] {
   return serversOf(instances)
     .flatMap((server) =>
       server.isSuspected
         ? server.instances
         : findSuperseded(server.instances).filter((each) => each.last_heartbeat > each.registered_at),
     )
-    .filter((each) => !cleared.has(each) && whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
+    .filter((each) => whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
 }
 
 /** The calls of one plain drain. `write` gets the instances that were read last. */
@@ -75,7 +84,7 @@ export async function drainBesideSuspects(
     const record = instances.find(({ id }) => id === update.id);
     if (!record || update.force || !isGuarded(record)) return write(update, instances);
     const seen = { record, instances, ids: [record, ...workersOf(record, instances)].map(({ id }) => id) };
-    const suspects = suspectsAmong(instances, first).filter(
+    const suspects = withoutClearedWorkers(suspectsAmong(instances), instances, first).filter(
       (each) => !seen.ids.includes(each.id) && environmentOf(each) === environmentOf(record),
     );
     const suspectIds = suspects.map(({ id }) => id);

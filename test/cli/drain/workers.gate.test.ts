@@ -170,6 +170,25 @@ describe('beside a server that keeps replacing one of its four workers', () => {
     await expect(drainPlainly(4, () => recycle('b1', 'b2'))).rejects.toMatchObject({ details: { counting_total: 3 } });
   });
 
+  /** The newest worker sends one heartbeat, and is killed and replaced. So the server never has more than four workers. */
+  async function crash(): Promise<void> {
+    await beat('b1', 'b2', 'b3', `new-${replacements}`);
+    await start(`new-${++replacements}`, 2, 'b');
+  }
+
+  it('a plain drain does not count the workers of a crash loop', async () => {
+    await crash();
+    await expect(drainPlainly(5, crash)).rejects.toThrow(HeldBack);
+  });
+
+  it('a restart does not count the workers of a crash loop', async () => {
+    const target = targetOf('a1', { min_up: 5 });
+    for (let round = 0; round < 4; round++) {
+      await crash();
+      await expect(target.drain()).rejects.toThrow(TooEarly);
+    }
+  });
+
   it('a restart gets its turn once each worker has sent a heartbeat, and keeps it', async () => {
     const target = targetOf('a1', { min_up: 4 });
     for (const _ of ['b1', 'b2', 'b3']) {
