@@ -32,13 +32,21 @@ function isEditOf(entry: Findable, before: Findable): boolean {
   return sharesAddress(entry, before) && (losesOnlyTags || from.every((each) => to.includes(each)));
 }
 
+const labelsOf = (instance: Findable): string[] => [...environmentsOf(instance), ...environmentPartsOf(instance)];
+
+/** Returns the labels that name an environment, which a value such as `blue` does not. */
+const namesOf = (instance: Findable): string =>
+  labelsOf(instance)
+    .filter((label) => environmentOfWord(label) || isFurther(label))
+    .join();
+
 /**
- * Returns the environments that the labels of an instance name. A value such as `blue` names none, and an instance without
- * an environment serves production.
+ * Whether the labels of both name the same environments, or none. An instance without labels serves production, but an
+ * unknown value in place of `prod`, such as `perf`, probably stands for another environment.
  */
-function namesOf(instance: Findable): string {
-  const labels = [...environmentsOf(instance), ...environmentPartsOf(instance)];
-  return labels.filter((label) => environmentOfWord(label) || isFurther(label)).join() || 'production';
+function hasSameNames(one: Findable, other: Findable): boolean {
+  const meantBy = (instance: Findable): string => (labelsOf(instance).length > 0 ? namesOf(instance) : 'production');
+  return namesOf(one) === namesOf(other) || meantBy(one) === meantBy(other);
 }
 
 /** Returns whether the entries have only changed their positions in the file. */
@@ -52,7 +60,7 @@ const isHandedOver = (before: Findable, siblings: readonly Findable[]): boolean 
 export function replacementRefusal(entry: Wanted, before: Findable, siblings: readonly Findable[]): string | undefined {
   if (isEditOf(entry, before) || placeOf(before) === placeOf(entry)) return undefined;
   const hasOnlyLabels = !entry.metadata.environment && !before.metadata.environment;
-  if (hasOnlyLabels && (namesOf(before) === namesOf(entry) || isHandedOver(before, siblings))) return undefined;
+  if (hasOnlyLabels && (hasSameNames(before, entry) || isHandedOver(before, siblings))) return undefined;
   const { id } = entry;
   const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
   const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));

@@ -184,7 +184,7 @@ it.each([
   ['environments as tags at one address', [tagged(1, 'prod')], [tagged(1, 'staging')], /production to staging/],
   ['a tag of staging', [at(1)], [tagged(2, 'staging')], /no environment to staging/],
   ['an entry without the tag', [tagged(1, 'staging')], [at(2)], /staging to no environment/],
-  ['the key env', [described(1, { env: 'prod' })], [described(2, { env: 'qa' })], /\(production\) to .*db-qa/],
+  ['the key env', [described(1, { env: 'prod' })], [described(2, { env: 'perf' })], /\(production\) to .*db-perf/],
   ['tags with env', [tagged(1, 'env-qa')], [tagged(2, 'env-uat')], /\(qa\) to .*\(uat\)/],
   ['a further environment as a tag', [tagged(1, 'staging-a')], [tagged(2, 'staging-b')], /db-staging-b/],
   ['the first of two entries is removed', [at(1), at(2)], [at(2)], /belongs to db\/db-2. Add "id: db-2"/],
@@ -237,7 +237,6 @@ it.each([
   ['a TTL check', { ...at(1), checks: [{ type: 'ttl' }] }, at(2), /no longer fails when its heartbeats stop/],
   ['a colour', described(1, { env: 'blue' }), described(2, { env: 'green' }), /metadata.env=blue/],
   ['a tag with a colour', tagged(1, 'prod', 'env-blue'), tagged(2, 'prod', 'env-green'), /the tag env-blue/],
-  ['an unknown name under env', described(1, { env: 'prod' }), described(2, { env: 'perf' }), /metadata.env=prod/],
   ['the only tag of production', tagged(1, 'prod'), at(2), /the tag prod/],
   ['the first tag of production', at(1), tagged(2, 'production'), /^(?!.*replaces)/s],
 ])('changes the address together with %s without an id, and says what ends', async (_what, first, second, warning) => {
