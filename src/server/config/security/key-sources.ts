@@ -10,7 +10,7 @@ export interface KeySource {
 
 /**
  * A rule without `keys` shares the keys of the first rule of its issuer. `ca-file` and `token-file` are shared among rules
- * with the same keys. Beyond that, a CA stays with its server, and a token goes only where its own rule could send it.
+ * with the same keys. Beyond that, a CA stays with its server, and a token with its issuer.
  */
 export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySource {
   const ofIssuer = rules.filter(({ issuer }) => issuer === rule.issuer);
@@ -18,8 +18,9 @@ export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySo
   const first = ofIssuer.find((each) => keysOf(each) === keysOf(rule));
   const originOf = (each: KeySource) => parseOrigin(keysOf(each) ?? each.issuer);
   const [atOrigin] = ofIssuer.filter((each) => originOf(each) !== undefined && originOf(each) === originOf(rule));
-  // A rule with `keys` sends its token to one URL, and one server can have the keys of several clusters.
-  const discovering = atOrigin && keysOf(atOrigin) === undefined ? atOrigin : undefined;
+  // One server can have the keys of several clusters, so only a URL below the issuer's own gets the token of discovery.
+  const isBelowIssuer = rule.keys?.startsWith(`${rule.issuer.replace(/\/$/, '')}/`);
+  const discovering = isBelowIssuer && ofIssuer[0]?.keys === undefined ? ofIssuer[0] : undefined;
   return {
     issuer: rule.issuer,
     keys: keysOf(rule),

@@ -95,6 +95,15 @@ describe('rules with different keys', () => {
     expect(keySourceOf(rules[1], rules)).toEqual(rules[1]);
   });
 
+  test('a rule gets only the CA of a rule whose issuer has another path at the same server', () => {
+    const cluster = `${issuer}/clusters/a`;
+    const rules = [
+      { issuer: cluster, 'ca-file': 'private', 'token-file': 'secret' },
+      { issuer: cluster, keys: `${issuer}/clusters/b/keys` },
+    ] as const;
+    expect(keySourceOf(rules[1], rules)).toEqual({ ...rules[1], 'ca-file': 'private' });
+  });
+
   test('a refusal names the rule that fits the claims, if its keys are missing', async () => {
     const trusted = trusting([
       ruleFor('a', { keys: saved(setOf(staging)), claims: { sub: 'another' } }),
