@@ -10,7 +10,7 @@ import threading
 import unittest
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Dict, List, Optional, Set, cast
+from typing import Any, Dict, List, Optional, Set
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -257,7 +257,7 @@ class Lookups(unittest.TestCase):
 
     def test_only_the_location_of_an_accepted_request_stays_with_a_drained_instance(self) -> None:
         target = self.begin().target
-        with mock.patch.dict(cast(Any, target.record), draining=True):
+        with mock.patch.object(target, "record", {**target.record, "draining": True}):
             for status in (202, 303):
                 self.redirect(target, f"/jobs/{status}", status)
             reached = {status: self.reached(f"{target.address}/jobs/{status}", 200) for status in (202, 303)}
