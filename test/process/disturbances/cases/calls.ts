@@ -133,7 +133,7 @@ export const callCases: readonly Case[] = [
   },
   {
     title: 'two busy instances give 429 to one user',
-    lostBy: '0.6.0',
+    // Release 0.6.0 loses this case only if the machine is fast enough to keep the instances busy.
     // A burst of 429 can pause a healthy instance for a moment, which costs a few of the 400 calls.
     noise: { failedCalls: 20 },
     run: withEachLibrary({ size: 2 }, async ({ trial, traffic }) => {

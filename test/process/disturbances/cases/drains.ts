@@ -62,10 +62,11 @@ function untilAllHaveSentHeartbeats(trial: Trial, name: string): Promise<unknown
 }
 
 async function drainBesideRecycledWorkers(trial: Trial): Promise<CountsByVariant> {
-  const workers = 8;
-  const settings = describeGuarded(workers - 1);
+  const workers = 9;
+  const settings = describeGuarded(workers - 2);
+  const [port = 0] = await freePorts(1);
   const target = await startService(trial, settings);
-  const other = await startService(trial, { ...settings, workers });
+  const other = await startService(trial, { ...settings, workers, port });
   const recycling = setInterval(() => other.program.send('recycle'), recycleEveryMs);
   try {
     // After this time, the workers have all ages, and their heartbeats are spread over the interval.

@@ -18,14 +18,25 @@ async function stream(response, eventCount) {
   response.end('data: end\n\n');
 }
 
-const server = createServer(({ method, url, headers }, response) => {
+function respond({ method, url, headers }, response) {
   if (url in eventCounts) return stream(response, eventCounts[url]);
   if (url === '/pid') return response.end(String(process.pid));
   const receipt = randomUUID();
   console.log(JSON.stringify({ call: headers['x-call'], method, receipt }));
   response.end(receipt);
-});
-server.listen(port, host);
-// On a busy machine, the first registration can time out.
-await new ManifestClient().serve({ name, version: '1.0.0', metadata, ttl, server }, { keepTrying: true });
-process.send?.('registered');
+}
+
+async function serve() {
+  const server = createServer(respond).listen(port, host);
+  // On a busy machine, the first registration can time out.
+  const running = await client.serve({ name, version: '1.0.0', metadata, ttl, server }, { keepTrying: true });
+  // A recycled worker starts over in its process, because a busy machine could not start new processes at a steady rate.
+  process.once('message', async () => {
+    await running.stop();
+    await serve();
+    process.send('recycled');
+  });
+}
+
+const client = new ManifestClient();
+await serve();
