@@ -89,7 +89,8 @@ export function randomCall(random: SimulatedRandom, targets: Targets): ConsulCal
         ...((id !== name || random.chance(0.5)) && { ID: id }),
         ...some({
           Address: random.pick(['127.0.0.2', 'web.test', null]),
-          Port: random.pick([80, 9_000]),
+          // Manifest takes ids at one address and port for one process, whose ids share a maintenance.
+          Port: random.pick([80, 9_000]) + serviceIds.indexOf(id),
           Tags: random.shuffled(tags).slice(random.integer(tags.length + 1)),
           Meta: some({ version: random.pick(['1.0.0', 'next']), environment: 'blue', empty: '' }),
           Weights: { Passing: random.pick([1, 5, 1_000]), Warning: random.integer(3) },
