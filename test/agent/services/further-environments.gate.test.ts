@@ -53,6 +53,16 @@ test("a token for staging takes an id from a preview's token, but only if a memb
   expect(await environments()).toEqual(['staging', 'staging']);
 });
 
+test('a refusal does not tell a limited reader that a hidden id belongs to a preview', async () => {
+  const ofPreview = await member.create('hidden-preview', { write: ['secret'], environments: [preview] });
+  const reader = await member.create('reader', { read_services: ['billing'] });
+  const host = await new TestHost(member).start();
+  expect(await host.put('service/register', serviceIn(preview, 'secret'), ofPreview)).toBe(200);
+  const guess = async (name: string) =>
+    (await host.send('PUT', 'service/register', serviceIn('staging', name), reader)).body;
+  expect(await guess('secret')).toEqual(await guess('wrong'));
+});
+
 test('a nearly right key of the environment is logged once, and is accepted', async () => {
   const host = await new TestHost(member).start();
   for (const Meta of [
