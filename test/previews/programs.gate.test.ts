@@ -198,3 +198,31 @@ test.each([
   ]);
   expect(err).not.toContain('unseen');
 });
+
+test.each([
+  ['fix-crash-on-login-on-staging', true],
+  ['feature/x-on-Staging-qa', true],
+  [`${preview}.or-base`, true],
+  ['pr-12-on-production', true],
+  ['runs-on-metal', false],
+  ['based-on-devuan', false],
+])('with the variable %s, the refusal of a registration without an environment is %s', async (variable, isRefused) => {
+  const name = `invalid-${variable.replace(/\W/g, '-').toLowerCase()}`;
+  const flags = ['--version', '1.0.0', '--interface', 'CLI=cli', '--permanent'];
+  const registerIn = async (environment?: string) => {
+    const id = environment ?? 'none';
+    const directory = directoryWith({
+      'own.json': [body(name, `file-${id}`, { environment })],
+      'consul.json': { service: { name, id: `consul-${id}`, port: 80, meta: { environment } } },
+    });
+    return [
+      await commandIn(variable, 'register', name, ...flags, ...(environment ? ['--environment', environment] : [])),
+      await commandIn(variable, 'apply', `${directory}/own.json`),
+      await commandIn(variable, 'apply', `${directory}/consul.json`),
+    ];
+  };
+  for (const { code, err } of await registerIn())
+    expect([code, err.includes('MANIFEST_ENVIRONMENT must be')], err).toEqual([isRefused ? 2 : 0, isRefused]);
+  expect(Object.keys(await placesOf(name))).toHaveLength(isRefused ? 0 : 3);
+  for (const { code, err } of await registerIn('staging')) expect(code, err).toBe(0);
+});

@@ -2,12 +2,11 @@ import { printable } from '../../shared/base/text/printable.ts';
 import { pastedIn } from '../../shared/base/text/yaml-mistakes.ts';
 import { isObject } from '../../shared/consul/file-definitions.ts';
 import { RegistryError } from '../../shared/model/errors.ts';
-import { inOwnPreview } from '../../shared/model/own-preview.ts';
 import type { Registration, RegistrationBody } from '../../shared/model/records.ts';
 import { isName } from '../../shared/model/validation/registration-schemas.ts';
 import { parseMaintenance } from '../../shared/model/validation/validation.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
-import { previewOfCommand } from '../options/ignored-environment.ts';
+import { placeInPreview } from '../options/ignored-environment.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { firstDefaultId } from './default-ids.ts';
@@ -76,7 +75,7 @@ function entriesOfFile(file: InputFile, keys: Set<string>): readonly FileEntry[]
 function parseBody(value: unknown, nextId: (name: string, environment: unknown) => string): Fields {
   if (!isObject(value)) throw invalid(`It must be an object such as ${example}.`);
   // A record that was read has a lease, which would make a second change fail. A record of the history also has `changed`.
-  const { lease_id: _lease, changed: _changed, ...given } = inOwnPreview(value, previewOfCommand());
+  const { lease_id: _lease, changed: _changed, ...given } = placeInPreview(value);
   if (given.permanent === false) throw invalid('permanent cannot be false. Omit it, or use "register".');
   // The registry would ignore these fields silently, because it accepts records that were read.
   const ignored = ['draining', 'weight'].find((field) => field in given && !('revision' in given));

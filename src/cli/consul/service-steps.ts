@@ -15,7 +15,7 @@ import type { Findable } from '../apply/lookups.ts';
 import { leaseWarning } from '../apply/running-programs.ts';
 import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, predicted, type Step, type StepOutcome } from '../apply/steps.ts';
-import { ignoredEnvironmentWarning, previewOfCommand } from '../options/ignored-environment.ts';
+import { ignoredEnvironmentWarning, previewForRegistration } from '../options/ignored-environment.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { agentSelf } from './connect.ts';
@@ -144,10 +144,10 @@ function validated(service: FileService, agent: string, address: string): ValidS
   }
 }
 
-/** Works like `inOwnPreview` for the body of a request, whose keys can have any letter case. */
+/** Works like `placeInPreview` for the body of a request, whose keys can have any letter case. */
 function inPreviewOfCommand(body: FileService['body'], meta: ConsulDefinition['meta']): FileService['body'] {
-  const preview = previewOfCommand();
-  if (preview === undefined || environmentIn(meta) !== undefined) return body;
+  const preview = environmentIn(meta) === undefined ? previewForRegistration() : undefined;
+  if (preview === undefined) return body;
   const key = Object.keys(body).find((each) => each.toLowerCase() === 'meta') ?? 'Meta';
   return { ...body, [key]: { ...meta, [environmentKey]: preview } };
 }

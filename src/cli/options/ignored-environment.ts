@@ -1,13 +1,37 @@
 /** Commands use `MANIFEST_ENVIRONMENT` only to keep the registrations of a preview out of the other environments. */
 
-import { isPreview, parseEnvironment } from '../../shared/model/environment-names.ts';
-import { emptyVariableProblem } from '../../shared/model/own-preview.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import {
+  environmentProblem,
+  isPreview,
+  looksLikePreview,
+  parseEnvironment,
+} from '../../shared/model/environment-names.ts';
+import { emptyVariableProblem, inOwnPreview } from '../../shared/model/own-preview.ts';
 import type { Environment, Metadata } from '../../shared/model/records.ts';
+import { usageError } from '../terminal/exit-codes.ts';
 
 /** Returns the preview that `MANIFEST_ENVIRONMENT` names, or `undefined` for any other value. */
 export function previewOfCommand(): Environment | undefined {
   const environment = parseEnvironment(process.env.MANIFEST_ENVIRONMENT);
   return isPreview(environment) ? environment : undefined;
+}
+
+/**
+ * Returns the preview for a registration that names no environment.
+ * @throws CommandError if the variable is an invalid name of a preview, because the instance would serve production
+ */
+export function previewForRegistration(): Environment | undefined {
+  const variable = process.env.MANIFEST_ENVIRONMENT ?? '';
+  if (looksLikePreview(variable) && parseEnvironment(variable) === undefined)
+    throw usageError(`MANIFEST_ENVIRONMENT ${printable(environmentProblem(variable))}.`);
+  return previewOfCommand();
+}
+
+/** Applies `previewForRegistration` to a registration, unless the registration names an environment. */
+export function placeInPreview<Body extends object>(registration: Body): Body {
+  const hasEnvironment = Boolean(Object(registration).metadata?.environment);
+  return hasEnvironment ? registration : inOwnPreview(registration, previewForRegistration());
 }
 
 /**

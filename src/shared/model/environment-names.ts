@@ -52,6 +52,12 @@ const word = '[a-z0-9]([a-z0-9-]*[a-z0-9])?';
 export const furtherForms = `(staging|development)-${word}|${word}-on-(staging|development)(-${word})?`;
 const furtherName = new RegExp(`^(${furtherForms})$`);
 const baseName = new RegExp(`^(staging|development)(-${word})?$`);
+const previewEnding = new RegExp(`${previewInfix}(${spellings.join('|')})([-_.\\s]|$)`, 'i');
+
+/** Returns whether a text has `-on-` and a base, as the name of a preview has. The text need not be a valid name. */
+export function looksLikePreview(text: string): boolean {
+  return previewEnding.test(text);
+}
 
 /** Returns whether a value is exactly the long name of an environment. */
 export function isEnvironment(value: unknown): value is Environment {

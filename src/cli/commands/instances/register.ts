@@ -9,7 +9,6 @@ import { isCrashReason, readReason } from '../../../shared/model/causes/recorded
 import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import { endpointsOf } from '../../../shared/model/endpoints.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
-import { inOwnPreview } from '../../../shared/model/own-preview.ts';
 import type { RegistrationBody } from '../../../shared/model/records.ts';
 import {
   addConnectionOptions,
@@ -18,7 +17,7 @@ import {
   lastingClientFor,
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
-import { ignoredEnvironmentWarning, previewOfCommand } from '../../options/ignored-environment.ts';
+import { ignoredEnvironmentWarning, placeInPreview } from '../../options/ignored-environment.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandEnded, usageError } from '../../terminal/exit-codes.ts';
@@ -203,7 +202,7 @@ async function register(
   }
   const readyAt = flags.readyAt === undefined ? null : parseReadyAddress(flags.readyAt, flags.keepAlive);
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
-  const registration = inOwnPreview(recordFrom(name, flags, io), previewOfCommand()) as unknown as RegistrationBody;
+  const registration = placeInPreview(recordFrom(name, flags, io)) as unknown as RegistrationBody;
   const stopSignal = parseStopSignal(flags);
   const warning = ignoredEnvironmentWarning(registration.metadata, '--environment');
   if (warning) io.writeError(`warning: ${warning}\n`);
