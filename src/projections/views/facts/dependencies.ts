@@ -65,9 +65,13 @@ function listDependencies(service: ListedService | undefined, caller: string | u
   return [];
 }
 
-function* findingLossInPreview({ history, verdict }: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {
+function* findingLossInPreview(
+  { catalog, history, verdict }: Scene,
+  name: string,
+  reached: Verdict,
+): Sliced<FoundFact[]> {
   if (!fallsBack(reached, verdict.environment)) return [];
-  const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached);
+  const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached, catalog.service(name));
   return loss
     ? [{ ...loss, kind: 'dependency', subject: name, service: name, text: `Its dependency ${loss.text}` }]
     : [];

@@ -4,7 +4,9 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/model/machine.ts';
-import { type EnvironmentVerdict, namedEnvironmentOf } from '../../../shared/model/verdict.ts';
+import { stepsOf } from '../../../shared/model/selector/reach.ts';
+import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
 import { isCrash } from '../why/losses.ts';
@@ -20,39 +22,58 @@ export function isUnplannedRemoval({ type, reason }: Pick<RegistryEvent, 'type' 
   return reason === lostIdReason || isCrashReason(readReason(reason));
 }
 
-/** Whether a caller in a preview gets the verdict of another environment. */
+/** Whether a caller in a preview gets the verdict of another environment, or finds nothing that runs. */
 export function fallsBack(reached: EnvironmentVerdict, environment: string | undefined): boolean {
-  return isPreview(environment) && reached.environment !== environment;
+  return isPreview(environment) && (reached.environment !== environment || reached.state === 'stopped');
 }
 
 /**
  * Returns a fact if the last instance of a service in a preview has left without being stopped.
  * @param events the events of the service, with the latest first
  * @param reached the verdict that callers in the preview now get
+ * @param listed the instances that the service has now, in all environments
  */
 export function* findingPreviewLoss(
   events: Iterable<RegistryEvent>,
   preview: string | undefined,
   reached: EnvironmentVerdict,
+  listed: ListedService | undefined,
 ): Sliced<FoundFact | undefined> {
-  if (!fallsBack(reached, preview)) return undefined;
+  if (preview === undefined || !fallsBack(reached, preview) || listed?.sizeIn(preview)) return undefined;
   let left = maxSkippedEvents;
   for (const event of events) {
     if (slice.isOver()) yield;
     if (eventHeaderOf(event).instance.registration.metadata.environment === preview)
-      return isUnplannedRemoval(event) ? describeLoss(event, reached) : undefined;
+      return isUnplannedRemoval(event) ? describeLoss(event, findFallback(preview, reached, listed)) : undefined;
     if (--left === 0) break;
   }
   return undefined;
 }
 
-function describeLoss(event: RegistryEvent, reached: EnvironmentVerdict): FoundFact {
+/** Names the instances that the callers in a preview reach. A verdict does not tell that, because it outlasts its instances. */
+function findFallback(
+  preview: string,
+  reached: EnvironmentVerdict,
+  listed: ListedService | undefined,
+): string | undefined {
+  const unplaced = 'the instances without an environment';
+  if (listed) {
+    const base = stepsOf(preview).find((step) => listed.sizeIn(step) > 0);
+    if (base) return base;
+    const placed = listed.environments.reduce((sum, each) => sum + listed.sizeIn(each), 0);
+    if (placed < listed.size) return unplaced;
+  }
+  const isServedAbroad = reached.region !== undefined && serves(reached);
+  return isServedAbroad ? `${namedEnvironmentOf(reached) ?? unplaced} only in the region ${reached.region}` : undefined;
+}
+
+function describeLoss(event: RegistryEvent, fallback: string | undefined): FoundFact {
   const { name, id, metadata } = event.instance.registration;
   const { environment } = metadata;
-  const fallback = namedEnvironmentOf(reached) ?? 'the instances without an environment';
+  const effect = fallback === undefined ? 'find no instance' : `reach ${fallback}`;
   const text =
     `${name} lost its last instance in ${environment} at ${timeOf(event.atMs)}: ${removalClauseOf(event)}. ` +
-    `Its callers in that preview now reach ${fallback}.`;
+    `Its callers in that preview now ${effect}.`;
   const seen = isCrash(event) ? ({ seen: 'crash' } as const) : {};
   return { kind: 'loss', subject: id, atMs: event.atMs, environment, text, ...seen, ...aboutInstances([id]) };
 }

@@ -192,7 +192,8 @@ async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Explanatio
   const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgets.service } };
   const investigation = await investigate({ catalog: state.catalog, reader }, own);
   const { outage, past } = investigation;
-  const loss = await reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict));
+  const listed = state.catalog.service(service);
+  const loss = await reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict, listed));
   if (!loss) return ofBase;
   const account = outage && (await explainOutage(means, investigation, outage, [], undefined));
   const { period: _, hasRootRelease: _release, suspects = [], ...found }: Account = account ?? ofBase;

@@ -20,13 +20,13 @@ async function startStaging() {
     client.close();
     return registry.close();
   });
-  const start = (name: string, environment: Environment, dependencies: readonly string[] = []) =>
+  const start = (name: string, environment: Environment | undefined, dependencies: readonly string[] = []) =>
     client.register({
       name,
       id: `${name}-${environment}`,
       version: '1.0.0',
       interfaces: { TCP: '10.0.0.1:80' },
-      metadata: { environment, dependencies },
+      metadata: { ...(environment && { environment }), dependencies },
     });
   const stop = (name: string, environment: Environment, code: number) =>
     call(registry.url, 'DELETE', `/v1/services/${name}/${name}-${environment}?reason=exit+code+${code}`);
@@ -151,4 +151,26 @@ test('status warns when a service has used four fifths of its further environmen
   expect(await print('status')).not.toContain('previews');
   await start('web', 'staging-qa');
   expect(await print('status')).toContain('web runs in 80 of at most 100 previews and separate environments');
+});
+
+test.each([
+  ['no other instance', [], 'find no instance'],
+  ['an instance in production', ['production'], 'find no instance'],
+  ['an instance without an environment', [undefined], 'reach the instances without an environment'],
+  ['instances in staging and without an environment', [undefined, 'staging'], 'reach staging'],
+] as const)('the report on a crash in a preview says where callers go beside %s', async (_, others, result) => {
+  const { start, stop, print } = await startStaging();
+  for (const environment of others) await start('fraud', environment);
+  await start('web', preview, ['fraud']);
+  await start('fraud', preview);
+  await stop('fraud', preview, 3);
+  for (const command of ['why fraud', 'why web', 'status'])
+    expect(await print(`${command} --environment ${preview}`), command).toContain(`in that preview now ${result}.`);
+});
+
+test('the report on a crash in a preview does not send callers to a base that has crashed too', async () => {
+  const { start, stop, print } = await startStaging();
+  await start('billing', preview);
+  for (const environment of ['staging', preview] as const) await stop('billing', environment, 3);
+  expect(await print(`why billing --environment ${preview}`)).toContain('in that preview now find no instance.');
 });
