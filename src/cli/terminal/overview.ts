@@ -28,7 +28,13 @@ export function troubleText(whole: Overview, environment?: string): string | nul
   return clauses.map(({ service = '', text }) => service + text).join('') || null;
 }
 
-export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
+/** @param hasPreviewNotes whether the caller has printed problems of a preview, which no overview contains */
+export function renderOverview(
+  whole: Overview,
+  colour: boolean,
+  environment?: string,
+  hasPreviewNotes = false,
+): string {
   const overview = problemsIn(whole, environment);
   // A member or a gateway of 0.2.0 sends no verdicts, so its problems are those of all environments.
   const isNarrowed = environment !== undefined && whole.problems.every(({ verdict }) => verdict);
@@ -45,6 +51,8 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   const nodes = renderSilences(whole, colour) + renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
   const notes = renderNotes(whole, environment);
   const none = notesIn(whole.vanished_services, environment).length > 0 ? 'no other service' : 'no service';
+  if (problems_total === 0 && hasPreviewNotes)
+    return `${up} in all environments${renderUnknown(whole)}, but ${environment} has the problems that are listed above\n${nodes}${notes}`;
   if (problems_total === 0) return `${up}${renderUnknown(whole)}, ${none} needs attention${where}\n${nodes}${notes}`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
