@@ -226,3 +226,16 @@ test.each([
   expect(Object.keys(await placesOf(name))).toHaveLength(isRefused ? 0 : 3);
   for (const { code, err } of await registerIn('staging')) expect(code, err).toBe(0);
 });
+
+test.each([
+  [preview, false],
+  ['staging-qa', true],
+])(
+  'the advice to deregister the instance of production, for a registration in %s, is %s',
+  async (environment, isGiven) => {
+    await apis.registry.register(body('taken', 'a', { environment: 'production' }));
+    const message = await apis.registry.register(body('taken', 'a', { environment })).catch(String);
+    expect(message).toContain('another id');
+    expect(String(message).includes('deregister')).toBe(isGiven);
+  },
+);

@@ -27,7 +27,7 @@ export function withRoomFor(inventory: Inventory, { id, meta }: OwnedService): I
   if (!listed) return inventory;
   const [from, to] = [environmentIn(listed.meta), environmentIn(meta)];
   const refusal = refusalOfMove(listed, from, to);
-  if (refusal) throw environmentRefusalError(refusal);
+  if (refusal) throw environmentRefusalError(refusal, to);
   return displacesPreview(from, to) ? inventory.withoutService(id) : inventory;
 }
 

@@ -105,7 +105,11 @@ export class LocalSources implements SourceService {
     const requestId = isRenewal(command) ? undefined : sourceRequestId({ ...change, put }, options);
     const result = await this.#write(command, 'source-changed', options, requestId);
     for (const item of result.refused) {
-      const { code: error, message } = refusedItemError(item, environments);
+      const moved =
+        item.cause === 'other-environment'
+          ? puts.find(({ registration }) => registration.name === item.name && registration.id === item.id)
+          : undefined;
+      const { code: error, message } = refusedItemError(item, environments, moved?.registration.metadata.environment);
       refused.push({ name: item.name, id: item.id, error, message });
     }
     return { revision: result.revision, refused };

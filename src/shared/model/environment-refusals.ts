@@ -41,7 +41,8 @@ export function refusalOfMove(
   return isAllowed ? null : { name, id, cause: 'other-environment', listed: from ?? null };
 }
 
-export function environmentRefusalError(refusal: EnvironmentRefusal): RegistryError {
+/** @param wanted the environment of the refused registration. A preview gets no advice to remove the instance of others. */
+export function environmentRefusalError(refusal: EnvironmentRefusal, wanted: string | undefined): RegistryError {
   const { name, id } = refusal;
   if (refusal.cause === 'too-many-environments') {
     const message = `The service '${name}' already runs in ${maxFurtherEnvironments} further environments, which is the limit. End one that is no longer needed, for example with "chora-manifest deregister --environment NAME --all".`;
@@ -52,6 +53,7 @@ export function environmentRefusalError(refusal: EnvironmentRefusal): RegistryEr
     return new RegistryError('validation_error', message, { field: 'id' });
   }
   const place = refusal.listed === null ? 'without an environment' : `in ${refusal.listed}`;
-  const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to your environment, because one of the two is a further environment. Give your instance another id, or deregister the listed one first.`;
+  const alternative = isPreview(wanted) ? '' : ', or deregister the listed one first';
+  const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to your environment, because one of the two is a further environment. Give your instance another id${alternative}.`;
   return new RegistryError('validation_error', message, { field: 'id' });
 }

@@ -78,8 +78,10 @@ export class Writes {
       requestIdOnNode(requestId, options),
     );
     if (result.type === 'refused' && result.code === 'other_node') throw outsideNode(options.onNode, result.details);
-    if (result.type === 'refused' && result.code === 'environment_refused')
-      throw environmentRefusalError(result.details);
+    if (result.type === 'refused' && result.code === 'environment_refused') {
+      const wanted = command.type === 'register' ? command.registration.metadata.environment : undefined;
+      throw environmentRefusalError(result.details, wanted);
+    }
     if (types.includes(result.type as Type)) return result as ResultOf<Type>;
     throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
   }

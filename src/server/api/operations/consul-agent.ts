@@ -394,7 +394,7 @@ export class ConsulAgent {
 /** A change of the name takes two writes, so the state machine cannot see that it moves an id to another environment. */
 function refuseMove({ registration }: Instance, { metadata }: Pick<Registration, 'metadata'>): void {
   const refusal = refusalOfMove(registration, registration.metadata.environment, metadata.environment);
-  if (refusal) throw environmentRefusalError(refusal);
+  if (refusal) throw environmentRefusalError(refusal, metadata.environment);
 }
 
 /** The request names only an id, so the caller may not know that the id belongs to another service. */

@@ -83,8 +83,15 @@ export function sourceError(name: string, refusal: SourceRefusal, environments: 
   }
 }
 
-/** @param environments the environments to which the caller is limited */
-export function refusedItemError(item: RefusedItem, environments: readonly string[] = []): RegistryError {
+/**
+ * @param environments the environments to which the caller is limited
+ * @param wanted the environment that the refused item names
+ */
+export function refusedItemError(
+  item: RefusedItem,
+  environments: readonly string[] = [],
+  wanted?: string,
+): RegistryError {
   switch (item.cause) {
     case 'other-owner':
       return item.owner === null
@@ -102,7 +109,7 @@ export function refusedItemError(item: RefusedItem, environments: readonly strin
     case 'other-environment':
     case 'reserved-id':
     case 'too-many-environments':
-      return environmentRefusalError(item);
+      return environmentRefusalError(item, wanted);
     default:
       return new RegistryError('rate_limit_exceeded', excessText(item));
   }

@@ -147,7 +147,8 @@ def _check_move(previous: Record, record: Record) -> None:
     before, after = previous["metadata"].get("environment"), record["metadata"].get("environment")
     if before == after or not (is_further(before) or is_further(after)) or (before is None and base_of(after) is None):
         return
-    rule = f"cannot change from {before or 'none'} to {after or 'none'}. Use another id, or deregister the instance first"
+    alternative = "" if base_of(after) else ", or deregister the instance first"
+    rule = f"cannot change from {before or 'none'} to {after or 'none'}. Use another id{alternative}"
     raise invalid("metadata.environment", rule)
 
 
