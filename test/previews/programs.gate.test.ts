@@ -239,3 +239,26 @@ test.each([
     expect(String(message).includes('deregister')).toBe(isGiven);
   },
 );
+
+test.each([
+  [preview, 'production', 'is in production'],
+  [preview, undefined, 'has no environment'],
+  [preview, preview, undefined],
+  ['staging', 'production', undefined],
+])('with the variable %s, a call by id to an instance in %s warns: %s', async (variable, environment, warning) => {
+  await apis.registry.register(body('by-id', 'a', { environment }));
+  for (const command of ['drain', 'deregister']) {
+    const { code, err } = await commandIn(variable, command, 'by-id', 'a');
+    const lines = err.split('\n').filter((line) => line.includes('MANIFEST_ENVIRONMENT'));
+    expect([code, lines], command).toEqual([0, warning ? [expect.stringContaining(`by-id/a ${warning}`)] : []]);
+  }
+});
+
+test.each([
+  [preview, true],
+  ['feature/x-on-staging', true],
+  ['staging', false],
+])('the warning of a host agent that is started with the variable %s is %s', async (variable, isGiven) => {
+  const { code, out } = await commandIn(variable, 'agent', '--node', 'web-4', '--dry-run');
+  expect([code, /ignores MANIFEST_ENVIRONMENT.*manifest_environment/.test(out)]).toEqual([0, isGiven]);
+});

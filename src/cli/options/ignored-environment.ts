@@ -44,3 +44,9 @@ export function ignoredEnvironmentWarning(metadata: Metadata | undefined, settin
   if (variable === '') return emptyVariableProblem;
   return `Commands ignore MANIFEST_ENVIRONMENT unless it names a preview, so the instance has no environment, and callers in every environment can reach it. Set ${setting}.`;
 }
+
+/** Returns a warning if a host agent is started in a preview. One host can run the services of several environments. */
+export function agentVariableWarning(): string | undefined {
+  if (!looksLikePreview(process.env.MANIFEST_ENVIRONMENT ?? '')) return undefined;
+  return 'The agent ignores MANIFEST_ENVIRONMENT, and callers in every environment can reach a service without an environment. To register a service in the preview, set "manifest_environment" in the meta of that service.';
+}

@@ -26,6 +26,7 @@ import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { literalProblem } from '../../shared/base/text/literal-text.ts';
 import { nodeNames } from '../../shared/model/nodes/nodes.ts';
+import { agentVariableWarning } from '../options/ignored-environment.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
@@ -56,6 +57,8 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   // The log needs the node's name, so the first warnings wait for it.
   const warnings: string[] = [];
   let warn = (text: string): void => void warnings.push(text);
+  const ofVariable = agentVariableWarning();
+  if (ofVariable) warn(ofVariable);
   const token = tokenOf(flags, (text) => warn(text));
   const report = { hasToken: token !== undefined };
   const config = await loadConfig(flags).catch((error: unknown) => {
