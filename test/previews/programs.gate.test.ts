@@ -1,5 +1,6 @@
 /** What the TypeScript client and the commands do in a preview. `test_own_preview.py` has the cases for Python. */
 
+import { EventEmitter } from 'node:events';
 import { createServer } from 'node:http';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
@@ -261,4 +262,14 @@ test.each([
 ])('the warning of a host agent that is started with the variable %s is %s', async (variable, isGiven) => {
   const { code, out } = await commandIn(variable, 'agent', '--node', 'web-4', '--dry-run');
   expect([code, /ignores MANIFEST_ENVIRONMENT.*manifest_environment/.test(out)]).toEqual([0, isGiven]);
+});
+
+test("register --keep-alive does not wait for a preview's instance that has its id", async () => {
+  await apis.registry.register(body('held', 'a', { environment: preview }));
+  const signals = new EventEmitter();
+  const onError = (err: string) => void (err.includes('registered held/a') && signals.emit('SIGTERM'));
+  const line = `register held --id a --version 1.0.0 --interface CLI=cli --environment production --url ${apis.url}`;
+  const { err } = await run([...line.split(' '), '--keep-alive', '--', 'sleep', '60'], { signals, onError });
+  expect(err).toContain('registered held/a');
+  expect(err).not.toContain('replaces it after');
 });

@@ -8,8 +8,10 @@ import { errorText } from '../../../shared/base/text/error-text.ts';
 import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import { endpointsOf } from '../../../shared/model/endpoints.ts';
+import { longName } from '../../../shared/model/environment-names.ts';
+import { displacesPreview } from '../../../shared/model/environment-refusals.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
-import type { RegistrationBody } from '../../../shared/model/records.ts';
+import type { InstanceRecord, RegistrationBody } from '../../../shared/model/records.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,
@@ -263,7 +265,11 @@ async function runRegistered(
   try {
     const stopping = new AbortController();
     const conditions = readyAt ? [whenReady(readyAt, stopping.signal, report)] : [];
-    if (await isRegistered(flags, registration)) {
+    const holder = await findHolder(flags, registration);
+    if (holder && displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
+      // The service starts before its registration, because members of an earlier release can refuse it the preview's id.
+      conditions.push(Promise.resolve());
+    } else if (holder) {
       report(
         `${registration.name}/${registration.id} is already registered. Your service replaces it after ${trialMs / 1_000} s`,
       );
@@ -309,15 +315,16 @@ async function runRegistered(
   }
 }
 
-async function isRegistered(flags: ConnectionFlags, { name, id }: RegistrationBody): Promise<boolean> {
-  if (id === undefined) return false;
+/** Returns the instance that is up with the id of a registration. */
+async function findHolder(flags: ConnectionFlags, { name, id }: RegistrationBody): Promise<InstanceRecord | undefined> {
+  if (id === undefined) return undefined;
   // The lookup uses a separate client, because its short timeout could make the long-lived client avoid a working
   // member.
   using client = await clientFor(flags);
   const filter = { instance_id: id, status: 'up' } as const;
   // Errors are ignored here, because the registration reports them.
   const instances = await client.getInstances(name, filter, { timeoutMs: lookupMs }).catch(() => []);
-  return instances.length > 0;
+  return instances[0];
 }
 
 async function whenReady(address: Address, stopping: AbortSignal, report: (text: string) => void): Promise<void> {
