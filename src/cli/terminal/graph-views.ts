@@ -70,8 +70,8 @@ export function renderTree(
 
 function markBorrowed({ verdict }: Judged, environment: string | undefined): string {
   if (!verdict || !isBorrowed(verdict, environment)) return '';
-  const lender = namedEnvironmentOf(verdict);
-  return lender ? ` (borrowed from ${printable(lender)})` : ' (borrowed)';
+  const lender = namedEnvironmentOf(verdict) ?? 'instances without an environment, usually production';
+  return ` (borrowed from ${printable(lender)})`;
 }
 
 /** Callers need not declare their dependencies, so the tree may lack these edges. */

@@ -53,7 +53,7 @@ export async function deregisterAll(flags: DeregisterFlags, io: CommandIo): Prom
   if (await mayHaveHiddenInstances(environment, flags)) {
     const advice = 'To remove them too, use a token that may read and write all services there';
     io.writeError(`warning: this token cannot see all of ${environment}, so instances may remain. ${advice}.\n`);
-  } else if (listed.length === 0) hint(io, `No instance is registered in ${environment}.\n`);
+  } else if (listed.length === 0) io.writeError(`No instance is registered in ${environment}.\n`);
   if (removed.some(needsHeartbeats))
     hint(io, 'A service that still sends heartbeats registers again. Stop it first.\n');
   const [first] = errors;

@@ -174,3 +174,18 @@ test('the report on a crash in a preview does not send callers to a base that ha
   for (const environment of ['staging', preview] as const) await stop('billing', environment, 3);
   expect(await print(`why billing --environment ${preview}`)).toContain('in that preview now find no instance.');
 });
+
+test('the graph of a preview says which services it borrows from the instances without an environment', async () => {
+  const { start, print } = await startStaging();
+  await start('mail', undefined);
+  await start('web', preview, ['mail']);
+  expect(await print(`graph web --environment ${preview}`)).toBe(
+    'web up\n└── mail up (borrowed from instances without an environment, usually production)\n',
+  );
+});
+
+test('the clean-up of a preview tells a script, too, that no instance has matched', async () => {
+  const { registry } = await startStaging();
+  const outcome = await run(['deregister', '--environment', preview, '--all', '--url', registry.url]);
+  expect(outcome).toEqual({ code: 0, out: '', err: `No instance is registered in ${preview}.\n` });
+});
