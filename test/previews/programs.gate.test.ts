@@ -273,3 +273,11 @@ test("register --keep-alive does not wait for a preview's instance that has its 
   expect(err).toContain('registered held/a');
   expect(err).not.toContain('replaces it after');
 });
+
+test("the manual's token for the base's lock takes that lock, and changes no instance of the base", async () => {
+  const authToken = await apis.secured.create('pr-12-lock', { write: ['migrate'] });
+  const { client } = programIn(preview, () => new ManifestClient(apis.url, { authToken }));
+  await apis.registry.register(body('of-base', 'a', { environment: 'staging' }));
+  expect(await client.withLock('migrate', () => 'held')).toBe('held');
+  await expect(client.deregister({ name: 'of-base', id: 'a' })).rejects.toMatchObject({ code: 'forbidden' });
+});
