@@ -281,3 +281,32 @@ test("the manual's token for the base's lock takes that lock, and changes no ins
   expect(await client.withLock('migrate', () => 'held')).toBe('held');
   await expect(client.deregister({ name: 'of-base', id: 'a' })).rejects.toMatchObject({ code: 'forbidden' });
 });
+
+test("get and wait in a preview find what the preview's client finds", async () => {
+  const places = {
+    'job-own': [undefined, 'production', 'staging', preview],
+    'job-only': [preview],
+    'job-base': [undefined, 'production', 'staging'],
+    'job-shared': [undefined, 'production'],
+    'job-other': ['production', 'pr-13-on-staging'],
+  };
+  const { client } = programIn(preview);
+  for (const [name, environments] of Object.entries(places)) {
+    for (const environment of environments)
+      await apis.registry.register(body(name, environment ?? 'none', { environment }));
+    const reached = (await client.getInstances(name)).map(({ id }) => `${name}/${id}\n`);
+    expect(await commandIn(preview, 'get', name, '-o', 'name'), name).toMatchObject({
+      code: reached[0] ? 0 : 3,
+      out: reached.join(''),
+    });
+    expect((await commandIn(preview, 'wait', name, '--timeout', reached[0] ? '20s' : '1ms')).code, name).toBe(
+      reached[0] ? 0 : 6,
+    );
+  }
+  const getIn = async (variable: string, ...words: string[]) =>
+    (await commandIn(variable, 'get', 'job-own', ...words, '-o', 'name')).out;
+  expect(await getIn(preview, '--environment', 'production')).toBe('job-own/production\n');
+  expect(await getIn(preview, 'staging')).toBe('job-own/staging\n');
+  expect((await getIn('staging')).trim().split('\n')).toHaveLength(3);
+  expect((await commandIn(preview, 'wait', 'job-other', '--environment', 'production')).code).toBe(0);
+});

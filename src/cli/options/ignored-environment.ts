@@ -1,4 +1,4 @@
-/** Commands use `MANIFEST_ENVIRONMENT` only to keep the registrations of a preview out of the other environments. */
+/** Commands use `MANIFEST_ENVIRONMENT` only if it names a preview: for their registrations, and for `get` and `wait`. */
 
 import { printable } from '../../shared/base/text/printable.ts';
 import {

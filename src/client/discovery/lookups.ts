@@ -19,7 +19,7 @@ export interface Lookup {
 
 /** Returns the instances of one service, healthy ones first. */
 export async function instancesOf(
-  calls: RegistryCalls,
+  calls: Pick<RegistryCalls, 'getInstances'>,
   name: string,
   { filter, environment, options }: Lookup,
 ): Promise<readonly InstanceRecord[]> {

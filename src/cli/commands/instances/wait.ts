@@ -1,11 +1,12 @@
-import type { ServiceView } from '../../../client/discovery/service-view.ts';
+import { whereOf } from '../../../client/discovery/own-environment.ts';
+import { ServiceView } from '../../../client/discovery/service-view.ts';
 import { minResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../shared/model/queries/query-parameters.ts';
-import { regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
 import { isTakenAsUp } from '../../../shared/model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';
+import { previewOfCommand } from '../../options/ignored-environment.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -61,10 +62,12 @@ async function wait(
   const count = parseWholeNumber(flags.count, '--count', 1);
   // An instance in a further environment must not end the wait of a program that cannot reach it.
   const filter = { ...filterFrom(flags), services: names, include_environment: flags.includeEnvironment };
+  const preview = (filter.environment ?? filter.include_environment) === undefined ? previewOfCommand() : undefined;
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // `keepMs: 0` drops cached instances at once if the registry has lost its data, so that they do not count as up.
-  const view = client.follow(filter, { keepMs: 0, waitMs });
+  const options = { keepMs: 0, waitMs };
+  const view = preview ? new ServiceView(client.calls, filter, options, preview) : client.follow(filter, options);
   const isUp = (name: string) => view.state === 'live' && view.get(name).filter(isTakenAsUp).length >= count;
   const deadline = () => (view.state === 'live' ? ending : response);
   let hasCheckedRegion = false;
@@ -89,9 +92,9 @@ async function wait(
         const summary = `not up after ${timeout}: ${missing.join(', ')}`;
         throw new CommandError(`${summary}\n  ${printable(unknownRegion)}`, exitCodes.timedOut);
       }
-      const excluded =
-        view.state === 'live' ? await exclusionsOf(client.calls, { ...filter, services: missing }) : null;
-      throw timedOut(`${printable(regionsPhraseOf(filter))} after ${timeout}`, missing, count, view, excluded);
+      const unmet = { ...filter, services: missing, ...(preview && { include_environment: preview }) };
+      const excluded = view.state === 'live' ? await exclusionsOf(client.calls, unmet) : null;
+      throw timedOut(`${printable(whereOf(filter, preview))} after ${timeout}`, missing, count, view, excluded);
     }
   } finally {
     client.close();
@@ -112,7 +115,7 @@ function regionsOf(view: ServiceView, name: string): string {
 /** After a timeout, the error names at most this many instances of each service that are not up. */
 const maxNamed = 3;
 
-/** @param whereAndWhen the region and the timeout with a space before them, such as ` in the region us after 60s` */
+/** @param whereAndWhen the preview, the region and the timeout with a space before them, such as ` in the region us after 60s` */
 function timedOut(
   whereAndWhen: string,
   missing: readonly string[],
