@@ -1,6 +1,7 @@
 /** What the tokens of previews and of other environments can do to each other, at a real member. */
 
 import { beforeAll, describe, expect, test } from 'vitest';
+import { run } from '../cli/command-line.ts';
 import { type MemberApis, startMemberApis } from '../server/api/access/member-apis.ts';
 import { ask, hosting, type Request, succeed } from '../server/api/access/nodes/hosts.ts';
 
@@ -153,4 +154,20 @@ test("a preview's token finds the preview, or else its base, or else the instanc
   await apis.registry.register(native('own', 'staging-qa', 'qa')[2]);
   const ofSeparate = await apis.secured.create('qa', { write: ['*'], environments: ['staging-qa'] });
   expect(await found('own', ofSeparate)).toEqual(['none', 'qa']);
+});
+
+test("the end of a host's drain warns exactly if it leaves the instance of a preview drained", async () => {
+  const ofHost = await apis.secured.create('h2', { node: 'h2', write: ['*'], environments: ['staging'] });
+  for (const each of [null, service('shop', 'staging'), service('shop', preview, 'shop-pr')])
+    await succeed(apis.url, 'operator', hosting('h2', each));
+  const ofAdmin = await apis.secured.create('h2-admin', { admin: true });
+  const drain = (MANIFEST_AUTH_TOKEN: string, ...words: string[]) =>
+    run(['drain', '--node', 'h2', ...words, '--url', apis.url], { environment: { MANIFEST_AUTH_TOKEN } });
+  expect((await drain(ofAdmin)).code).toBe(0);
+  expect(await drain(ofHost, '--undo')).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/^warning: .*shop\/shop-pr/),
+  });
+  expect((await listed('shop')).filter(({ draining }) => draining)).toHaveLength(1);
+  expect(await drain(ofAdmin, '--undo')).toMatchObject({ code: 0, err: '' });
 });

@@ -14,6 +14,7 @@ import { chosenRecords } from '../../../shared/model/traffic.ts';
 import { type Verdict, verdictIn, verdictsOf } from '../../../shared/model/verdict.ts';
 import { meantInstance } from '../../drain/consul-ids.ts';
 import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
+import { warnOfLeftPreviews } from '../../drain/left-previews.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
 import { type DrainFlags, type DrainPlan, parsePlan } from '../../drain/plan.ts';
 import { answersConnections, refusesConnections } from '../../drain/ports.ts';
@@ -166,6 +167,7 @@ async function changeNode({ client, plan, patience, surroundings, print }: Call,
   const count = result.instances.filter(({ name }) => !standsForNodes(name)).length;
   const state = result.draining ? 'is draining' : 'is in use';
   await print(result, `node ${result.node} ${state}, with ${count} ${count === 1 ? 'instance' : 'instances'}`);
+  if (!update.draining) await warnOfLeftPreviews(client, result, surroundings);
 }
 
 async function restartWithCommand(call: Call, at: string, io: CommandIo): Promise<void> {
