@@ -72,6 +72,7 @@ function refuseOtherFields(file: ConfigFile, block: Written, fields: readonly st
 
 function parseName(fields: Fields): string {
   const name = fields.text('name').toLowerCase();
+  if (name.includes(',')) throw invalid('service_defaults.name takes only one name. Write one entry for each name.');
   if (name !== '' && !name.slice(0, -1).includes('*')) return name;
   throw invalid('service_defaults.name must be the name of a service, or the start of names followed by "*".');
 }
@@ -84,6 +85,8 @@ function parseDefaultMeta(file: ConfigFile, block: Written, warnings: Remark[]):
     if (['environment', environmentKey].includes(key.toLowerCase()))
       throw mistake("cannot be a default, because it would move the service out of its callers' reach. Remove it");
     if (key.startsWith('manifest_')) throw mistake('cannot be a default, because Manifest uses that key. Remove it');
+    const meant = guardingKeys.includes(key) ? null : nearestName(key.toLowerCase(), guardingKeys);
+    if (meant) warnings.push({ ...file.placeOf(block, key), text: `${field} has no effect. You may mean "${meant}".` });
     // The warning about a key such as `env` recommends the key `environment`, which a default cannot have.
     const problems = key.toLowerCase() === 'env' ? [] : metaProblems({ [key]: value });
     for (const problem of problems) {

@@ -27,7 +27,7 @@ const evidence = {
   },
   none: {
     needsOpenPort: true,
-    gap: 'has neither heartbeats nor checks of its own, so nothing shows that it is ready. Add an HTTP check to its definition',
+    gap: 'has neither heartbeats nor checks of its own, so nothing shows that it is ready. Add an HTTP check to its definition, or to service_defaults at its host agent',
   },
 } as const satisfies Record<string, RestartEvidence>;
 

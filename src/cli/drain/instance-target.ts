@@ -31,6 +31,7 @@ import {
   type TargetReading,
   wouldBeRefused,
 } from './target.ts';
+import { describeUncheckedMinimum } from './unchecked-minimum.ts';
 
 /** A command that has failed does not wait longer than this to describe the instance. */
 const lastLookMs = 2_000;
@@ -67,6 +68,7 @@ export async function drainInstance(
 export class InstanceTarget implements RestartTarget {
   readonly run: Run;
   unguarded: readonly string[] = [];
+  #minimumGaps: readonly string[] = [];
   readonly #restart: TargetContext;
   readonly #process: FollowedProcess;
   readonly #purpose: Purpose;
@@ -86,7 +88,7 @@ export class InstanceTarget implements RestartTarget {
   }
 
   get gaps(): readonly string[] {
-    return this.#turn.proof.warnings;
+    return [...this.#minimumGaps, ...this.#turn.proof.warnings];
   }
 
   get renewal(): ReplacementProof {
@@ -131,6 +133,7 @@ export class InstanceTarget implements RestartTarget {
     }
     if (own && !isPreview(environmentOf(own)))
       this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
+    this.#minimumGaps = own ? describeUncheckedMinimum(own, instances, request) : [];
     const node = this.#latest && (await this.#nodeOf(this.#latest));
     let revision: number | undefined;
     try {

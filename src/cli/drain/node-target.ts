@@ -3,6 +3,7 @@
  * that has proved that it works. If the machine keeps running, this process ends the drain.
  */
 
+import { isNotChecked } from '../../shared/model/checks/not-checked.ts';
 import { environmentOf, isGuarded, minimumOf } from '../../shared/model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { isPreview } from '../../shared/model/environment-names.ts';
@@ -25,6 +26,7 @@ import {
   type TargetContext,
   wouldBeRefused,
 } from './target.ts';
+import { describeUncheckedMinimum } from './unchecked-minimum.ts';
 
 /** `reboot` returns while the machine still runs. A node that stays up for this long is taken not to reboot. */
 const shutdownMs = 120_000;
@@ -48,6 +50,7 @@ export class NodeTarget implements RestartTarget {
   readonly label: string;
   readonly run: Run;
   unguarded: readonly string[] = [];
+  #minimumGaps: readonly string[] = [];
   readonly #node: string;
   readonly #restart: TargetContext;
   /** The name as the node's agent writes it, which filters need. */
@@ -79,7 +82,7 @@ export class NodeTarget implements RestartTarget {
   }
 
   get gaps(): readonly string[] {
-    return [...this.#proofs.values()].flatMap(({ warnings }) => warnings);
+    return [...this.#minimumGaps, ...[...this.#proofs.values()].flatMap(({ warnings }) => warnings)];
   }
 
   /** The command may be meant for only one of the node's processes. */
@@ -109,6 +112,7 @@ export class NodeTarget implements RestartTarget {
     this.#noteWrite(wasInUse || this.#result.revision > lastRevisionOf(this.#before));
     await this.#prepareProofs();
     this.unguarded = request.min_up ? [] : await this.#withoutMinimum();
+    this.#minimumGaps = await this.#findUncheckedMinimums();
     return 'draining';
   }
 
@@ -143,6 +147,18 @@ export class NodeTarget implements RestartTarget {
       if (minimumOf(instances, environmentOf(own)) === 0) names.add(own.name);
     }
     return [...names];
+  }
+
+  /** Services get their checks by name, so only the node's unchecked services cost a read of their other instances. */
+  async #findUncheckedMinimums(): Promise<readonly string[]> {
+    const { client, request, stopped: signal } = this.#restart;
+    const warnings: string[] = [];
+    for (const own of new Map(this.#before.filter(isNotChecked).map((each) => [each.name, each])).values()) {
+      // The node is drained already, so a failed read costs only the warning.
+      const instances = await client.getInstances(own.name, {}, { signal }).catch(() => []);
+      warnings.push(...describeUncheckedMinimum(own, instances, request));
+    }
+    return warnings;
   }
 
   async isOutOfUse(): Promise<boolean> {

@@ -38,6 +38,19 @@ test.each([
   );
 });
 
+test.each([
+  ['minup', 'min_up'],
+  ['Min_Up', 'min_up'],
+  ['dependency', 'dependencies'],
+])('warns that the key %s of meta may mean %s', async (key, meant) => {
+  const { warnings } = await configOf({ 'a.hcl': `service_defaults { name = "a" meta { ${key} = "1" } }` });
+  expect(warnings).toMatchObject([{ text: expect.stringContaining(`You may mean "${meant}"`) }]);
+});
+
+test('refuses a list of names in one entry', async () => {
+  await expect(configOf({ 'a.hcl': 'service_defaults { name = "a, b" }' })).rejects.toThrow('one entry for each name');
+});
+
 const checkWith = (field: string, type = 'http') => `name = "a" check { type = "${type}" interval = "2s"\n${field} }`;
 
 test.each([

@@ -92,6 +92,17 @@ it('a restart waits, even without --wait, for the heartbeat that shows an instan
   await target.finish();
 });
 
+it.each([
+  { min_up: 1, warnings: [] },
+  { min_up: 2, warnings: [expect.stringContaining('rests on instances that are not checked')] },
+])('a restart with min_up $min_up warns only if it needs an unchecked instance', async ({ min_up, warnings }) => {
+  await client.register({ name, id: 'c', version: '1.0.0', interfaces: { REST: 'http://192.0.2.3' }, permanent: true });
+  const target = targetOf('a1', { min_up });
+  await target.drain();
+  expect(target.gaps.filter((gap) => gap.includes('minimum'))).toEqual(warnings);
+  await target.finish();
+});
+
 /** Runs a plain drain of the server a, whose every pause takes a second and ends with `meanwhile`. */
 function drainPlainly(min_up: number, meanwhile: () => Promise<void>, through = client) {
   let nowMs = 0;
