@@ -25,6 +25,7 @@ test("a program in a preview gives way to staging's service, and cannot replace 
   for (const name of ['web', 'web-pr']) {
     const response = await host.send('PUT', 'service/register', serviceIn(preview, name));
     expect(response).toMatchObject({ status: 400, body: expect.stringContaining('is listed in staging') });
+    expect(response.body).not.toContain('deregister');
   }
   expect(await host.atMember('health/service/web?tag=staging')).toHaveLength(1);
 });
