@@ -30,8 +30,11 @@ const maxLabelCharacters = 80;
 /** No watch reports the heartbeat with which a replaced instance counts again, so a waiting drain asks this often. */
 const replacedRetrySeconds = 2;
 
-/** What leaves with a drain. The state machine knows servers from feature level 14 on, and processes from level 15 on. */
-export type DrainedUnit = 'processes' | 'servers' | 'registrations';
+/**
+ * What leaves with a drain. The state machine knows servers from feature level 14 on, and processes from level 15 on. With
+ * `ids`, a process counts once too, but only its given ids leave.
+ */
+export type DrainedUnit = 'processes' | 'ids' | 'servers' | 'registrations';
 
 /** An instance is `replaced` if it has sent no heartbeat since another one took its address. */
 export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown' | 'replaced';
@@ -173,9 +176,10 @@ export function countOf(
   const local = instances.filter((each) => isLocalIn(each, environment));
   const all: readonly Unit[] =
     unit !== 'registrations' ? serversOf(local) : local.map((each) => ({ instances: [each] }));
-  const repeated = unit === 'processes' ? findRepeatedProcesses(local) : [];
+  const repeated = unit === 'processes' || unit === 'ids' ? findRepeatedProcesses(local) : [];
   const ofProcesses = repeated.map((process) => process.map((each) => registrationOf(each).id));
-  const drained = new Set([...ids, ...ofProcesses.filter((each) => each.some((id) => ids.includes(id))).flat()]);
+  const leaving = unit === 'ids' ? [] : ofProcesses.filter((each) => each.some((id) => ids.includes(id)));
+  const drained = new Set([...ids, ...leaving.flat()]);
   const leaves = (server: Unit): boolean => server.instances.some((each) => drained.has(registrationOf(each).id));
   const others = onePerProcess(all.filter((server) => !leaves(server)).flatMap(judged), ofProcesses);
   const counting = others.filter(({ why }) => why === null);

@@ -24,7 +24,7 @@ import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
 import { heldBy, type Now, shortfallFor, unitAt } from './turns.ts';
 
-type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer'>;
+type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance'>;
 
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, via?: Via) => CommandResult;
@@ -49,14 +49,18 @@ export class Drains {
   ofInstance(command: SetMaintenanceCommand): CommandResult {
     const { featureLevel } = this.#position;
     if (featureLevel < causesLevel) return this.#write(command, undefined);
-    const { name, id } = command;
     const decided = command.restart && this.#ofRun(command);
     if (decided) return decided;
-    const ids = command.draining === undefined ? [id] : this.#stored.idsOfServer(name, id);
+    const ids = this.#idsReachedBy(command);
     const isGuarding = begins(command) && featureLevel >= guardLevel;
-    const shortfall = isGuarding ? this.#shortfall(command, name, ids) : null;
+    const shortfall = isGuarding ? this.#shortfall(command, command.name, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
     return this.#writeAll(command, ids, reasonFor(command, shortfall));
+  }
+
+  #idsReachedBy({ name, id, draining, holder }: SetMaintenanceCommand): string[] {
+    if (draining === undefined) return [id];
+    return holder ? this.#stored.idsOfMaintenance(name, id) : this.#stored.idsOfServer(name, id);
   }
 
   /** Gives the drain of a command to all workers of a server. Only the named instance gets the weight. */

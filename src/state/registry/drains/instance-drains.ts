@@ -26,7 +26,9 @@ import {
   afterSharedMaintenance,
   drainForNewId,
   findOtherIds,
+  isOlder,
   resumesMaintenance,
+  withoutSharedMaintenance,
   withSharedMaintenance,
 } from './process-drains.ts';
 import { protectedRemainsOf, shortHashOf, siteHashOf, withRemains } from './removed-drains.ts';
@@ -68,13 +70,27 @@ export class InstanceDrains {
   set(command: SetMaintenanceCommand, via?: Via): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return this.#setOfRemoved(command);
-    if (via === 'server' && command.holder && this.#processOf(previous.registration))
-      return this.#shareMaintenance(previous, command.draining === true);
+    const isOtherId = via === 'server' && this.#processOf(previous.registration) !== undefined;
+    if (isOtherId && command.holder) return this.#shareMaintenance(previous, command.draining === true);
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
-    const scope = via === 'node' ? 'node' : isApart ? 'hosted' : 'instance';
-    const { stored: after, isChanged } = this.#after(command, previous.maintenance, scope);
-    const isNamed =
-      !via && command.draining && holderOf(command, scope) === 'operator' && this.#sharesDrain(previous.registration);
+    const scope = via === 'node' ? 'node' : isApart || isOtherId ? 'hosted' : 'instance';
+    const result = this.#setOfListed(command, previous, scope, !via && holderOf(command, scope) === 'operator');
+    if (command.draining === false) this.#reviewSharedMaintenance(previous);
+    return result;
+  }
+
+  /** @param isOfOperator whether an operator has named this instance */
+  #setOfListed(
+    command: SetMaintenanceCommand,
+    previous: Instance,
+    scope: DrainScope,
+    isOfOperator: boolean,
+  ): CommandResult {
+    const isUndo = isOfOperator && command.draining === false;
+    const before = isUndo ? withoutSharedMaintenance(previous.maintenance) : previous.maintenance;
+    const { stored: after, isChanged: differs } = this.#after(command, before, scope);
+    const isChanged = differs || before !== previous.maintenance;
+    const isNamed = isOfOperator && command.draining && this.#sharesDrain(previous.registration);
     const next = isNamed && after ? storedMaintenance({ ...after, isNamed }) : after;
     const stored = command.run?.step === 'renew' ? next : this.#withServer(previous, this.#withSharing(previous, next));
     const { draining, weight } = stored ?? inService;
@@ -82,6 +98,12 @@ export class InstanceDrains {
     // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
     else if (command.run || isNamed) this.#catalog.replace(previous, { ...previous, maintenance: stored });
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
+  }
+
+  /** Releases the other ids if the maintenance that `former` had is over. */
+  #reviewSharedMaintenance(former: Instance): void {
+    if (!isInMaintenance(former)) return;
+    for (const each of this.#otherIdsOf(former.registration)) this.#shareMaintenance(each, false);
   }
 
   #shareMaintenance(previous: Instance, begins: boolean): CommandResult {
@@ -159,6 +181,17 @@ export class InstanceDrains {
     const workers = listed ? this.#beside(listed.registration).map(({ registration }) => registration) : [];
     const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
     return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
+  }
+
+  /**
+   * Returns the ids that a maintenance of `id` reaches. It spares the newer ids of a process, because a program may begin
+   * its maintenance after its successor has registered.
+   */
+  idsOfMaintenance(name: string, id: string): string[] {
+    const named = this.#catalog.find(name, id);
+    const newer = named ? this.#otherIdsOf(named.registration).filter((each) => isOlder(named, each)) : [];
+    const spared = new Set(newer.map(({ registration }) => registration.id));
+    return this.idsOfServer(name, id).filter((each) => !spared.has(each));
   }
 
   #after(
@@ -326,8 +359,7 @@ export class InstanceDrains {
   }
 
   afterRemoval(removed: Instance, cause: Tombstone['cause']): void {
-    if (isInMaintenance(removed))
-      for (const each of this.#otherIdsOf(removed.registration)) this.#shareMaintenance(each, false);
+    this.#reviewSharedMaintenance(removed);
     this.#endNamedDrain(removed, cause);
   }
 

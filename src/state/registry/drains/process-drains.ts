@@ -15,6 +15,11 @@ const sharedMaintenanceNote = 'another id of this process is in maintenance';
 
 const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean => holdersOf(maintenance).includes(holder);
 
+/** Whether `one` was first registered before `other`. A later registration of the same id keeps that time. */
+export function isOlder(one: Instance, other: Instance): boolean {
+  return (one.registeredAtMs - other.registeredAtMs || one.leaseId - other.leaseId) < 0;
+}
+
 /** Returns the listed instances of the process of `own`, without the id of `own` and the ids that a successor has replaced. */
 export function findOtherIds(catalog: ReadonlyCatalog, own: Registration): Instance[] {
   const [process, node] = [processOf(own), owningNodeOf(own)];
@@ -48,7 +53,7 @@ export function drainForNewId(own: Instance['maintenance'], others: readonly Ins
 }
 
 /**
- * Returns the settings of an id when another id of its process begins a maintenance. A host agent would end the maintenance
+ * Returns the settings of an id when a newer id of its process begins a maintenance. A host agent would end the maintenance
  * of every id that it does not know to be in one, so the other ids get a holder of their own.
  */
 export function withSharedMaintenance(stored: Instance['maintenance'], wallMs: number): Instance['maintenance'] {
@@ -58,11 +63,14 @@ export function withSharedMaintenance(stored: Instance['maintenance'], wallMs: n
   return heldOnlyBy(begun, [...holders, 'other-id']);
 }
 
-/** Returns the settings of an id after the end of a maintenance of its process. They stay if another id is still in one. */
+/** Returns the settings of an id after the end of a maintenance of its process. They stay if a newer id is still in one. */
 export function afterSharedMaintenance(instance: Instance, others: readonly Instance[]): Instance['maintenance'] {
-  const { maintenance } = instance;
-  if (!maintenance || !isHeldBy(instance, 'other-id') || others.some(isInMaintenance)) return maintenance;
-  return without(withoutSharedNote(maintenance), 'other-id');
+  const lasts = others.some((each) => isInMaintenance(each) && isOlder(instance, each));
+  return lasts ? instance.maintenance : withoutSharedMaintenance(instance.maintenance);
+}
+
+export function withoutSharedMaintenance(stored: Instance['maintenance']): Instance['maintenance'] {
+  return stored && holdersOf(stored).includes('other-id') ? without(withoutSharedNote(stored), 'other-id') : stored;
 }
 
 function withoutSharedNote<Stored extends { readonly note?: string | undefined }>(stored: Stored): Stored {

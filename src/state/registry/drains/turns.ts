@@ -12,7 +12,7 @@ import type { StoredRun } from '../../../shared/model/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
 import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { Stamp } from '../../../shared/model/machine.ts';
+import type { SetMaintenanceCommand, Stamp } from '../../../shared/model/machine.ts';
 import type { DrainGuard } from '../../../shared/model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel, serversLevel } from '../levels.ts';
@@ -27,14 +27,16 @@ export function unitAt({ featureLevel }: Now): DrainedUnit {
 
 /** @param listed all instances of one service */
 export function shortfallFor(
-  guard: DrainGuard,
+  guard: DrainGuard & Pick<SetMaintenanceCommand, 'holder'>,
   listed: readonly InstanceHeader[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
   const { min_up, restart } = guard;
   const instances = withoutLapsedTurns(listed, ids, guard, now);
-  const shortfall = shortfallOf(instances, ids, min_up, unitAt(now));
+  // A maintenance spares the newer ids of a process, so those still count.
+  const unit = guard.holder && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
+  const shortfall = shortfallOf(instances, ids, min_up, unit);
   if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   for (const instance of withLongestFailures(

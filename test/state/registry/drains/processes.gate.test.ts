@@ -1,113 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { parseService } from '../../../../src/shared/consul/definitions.ts';
-import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
-import { nativeId } from '../../../../src/shared/model/consul/native-names.ts';
 import { shortfallOf } from '../../../../src/shared/model/drains/guard.ts';
 import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
-import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
-import type { Registration } from '../../../../src/shared/model/records.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
-
-import { registration } from '../../../harness/machine-driver.ts';
 import { SimulatedRandom } from '../../../simulation/random.ts';
-import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
+import { endOf, ofRun } from './drain-driver.ts';
+import { drain, keyOf, Programs, undo, type Variant, type Way } from './programs-driver.ts';
 
-const [drain, undo] = [{ draining: true }, { draining: false }];
 const balancer = '192.0.2.99';
-
-type Way = 'an agent' | 'a member';
-
-/** How a registration differs from that of a program which has no check, and registers the address of its node. */
-interface Variant {
-  readonly Address?: string;
-  readonly Port?: number;
-  readonly Meta?: Readonly<Record<string, string>>;
-  /** The target of an HTTP check, or `ttl`. */
-  readonly check?: string;
-  /** Whether the agent has other targets at this address. */
-  readonly isMarked?: boolean;
-  readonly status?: HostedCheck['status'];
-  readonly maintenance?: string;
-}
-
-/** The first letter of an id names its node. The minimum is 1, and each registration takes a second. */
-class Programs extends DrainDriver {
-  readonly #way: Way;
-
-  constructor(way: Way, featureLevel = processesLevel) {
-    super(featureLevel);
-    this.#way = way;
-    for (const n of [1, 2, 3]) this.apply({ type: 'deregister', name: 'web', id: `web-${n}`, leaseId: null });
-  }
-
-  add(ids: string, variant: Variant = {}): this {
-    for (const id of ids.split(' ')) {
-      this.addUnconfirmed(id, variant);
-      if (this.#way === 'an agent')
-        this.apply({ type: 'heartbeats', leaseIds: this.listed.map((each) => each.leaseId) });
-    }
-    return this;
-  }
-
-  /** Registers an id, for which the agent has sent no heartbeat yet. */
-  addUnconfirmed(id: string, variant: Variant): void {
-    this.wallMs += 1_000;
-    this.apply({ type: 'register', registration: this.#registrationOf(id, variant), validateDependencies: false });
-  }
-
-  stop(id: string): void {
-    this.apply({ type: 'deregister', name: 'web', id: keyOf(id), leaseId: null });
-  }
-
-  change(id: string, update: Parameters<DrainDriver['set']>[1]): string {
-    return this.set(keyOf(id), update);
-  }
-
-  maintain(id: string, draining: boolean): string {
-    const isApart = draining || this.#way === 'an agent';
-    const why = isApart ? { holder: 'maintenance', ...(draining && { reason: 'disk' }) } : {};
-    return this.change(id, { draining, ...why });
-  }
-
-  get listed(): Instance[] {
-    return [...(this.state.catalog.service('web')?.headers() ?? [])].map((each) => this.web(each.registration.id));
-  }
-
-  get drained(): string {
-    const drained = this.listed.filter(({ maintenance }) => maintenance?.draining);
-    return drained.map((each) => each.registration.compat?.consul.id).join(' ');
-  }
-
-  #registrationOf(id: string, { check, isMarked, status = 'passing', maintenance, ...given }: Variant): Registration {
-    const node = { name: id.charAt(0), address: `192.0.2.${id.charCodeAt(0) - 96}`, meta: {}, version: '1.0.0' };
-    const service = { Name: 'web', ID: id, Port: 80, ...given, Meta: { min_up: '1', ...given.Meta } };
-    if (this.#way === 'an agent') {
-      const pace = check === 'ttl' ? ({ kind: 'ttl', timeout: 1 } as const) : ({ kind: 'http', timeout: 2 } as const);
-      const checks = check
-        ? [{ id: `service:${id}`, name: '', notes: '', output: '', of_node: false, status, ...pace }]
-        : [];
-      const check_targets = isMarked ? check?.replace(/\W/g, '') : undefined;
-      const { body, own } = toHostedRegistration({ node, service, checks, check_targets, maintenance });
-      const { name, version, interfaces, metadata } = body;
-      return { name, id: body.id, version, interfaces, metadata, ...own, permanent: true };
-    }
-    const Check = check && { Status: status, ...(check === 'ttl' ? { TTL: '10s' } : { HTTP: check, Interval: '1s' }) };
-    const { body, compat } = toRegistration(parseService({ ...service, Check }, node.name, node.address));
-    const { interfaces, metadata } = body;
-    const plain = { ...registration('web', body.id), interfaces, metadata };
-    return {
-      ...plain,
-      ...(check && { checks: completeChecks(body.checks ?? [], interfaces, plain.ttl) }),
-      permanent: true,
-      compat,
-    };
-  }
-}
-
-const keyOf = (id: string): string => nativeId(id.charAt(0), id);
 
 describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (way) => {
   const probing = (port: number) => ({ check: `http://localhost:${port}/`, isMarked: true });
