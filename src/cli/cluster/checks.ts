@@ -7,8 +7,7 @@ import {
   useRecover,
 } from '../../shared/model/advice/advice-text.ts';
 import { canCommit } from '../../shared/model/advice/commit-ability.ts';
-import { adviceOf, findingsOf, has, isReminder, problemTextOf } from '../../shared/model/advice/findings.ts';
-import { isXdsOmission } from '../../shared/model/advice/xds-omissions.ts';
+import { findingsOf, has, problemTextOf, reminderOf } from '../../shared/model/advice/findings.ts';
 import { isStandbyOrReplica, roleOf } from '../../shared/model/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
 import { asksForToken } from '../options/member-token.ts';
@@ -56,9 +55,7 @@ export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent 
     ['versions', ofVersions(cluster)],
     ...ofMembers(true),
     ...others.map((view) => [view.address, ofDifference(view, cluster)] as const),
-    ...findingsOf(cluster)
-      .filter(isXdsOmission)
-      .map(({ message }) => ['xds', ['warning', message]] as const),
+    ...(cluster.xds_omissions ?? []).map(({ message }) => ['xds', ['warning', message]] as const),
   ];
   return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
 }
@@ -148,7 +145,7 @@ function ofMember(
   }
   const slowness = slownessOf(member, cluster);
   if (slowness !== null) return ['problem', `${slowness}: ${describe(member)}`];
-  const reminder = view?.status && ownReminderOf(view.status);
+  const reminder = view?.status && reminderOf(view.status);
   if (isItself && reminder) return ['warning', reminder];
   const result = cluster.leader === null ? 'warning' : 'ok';
   if (isItself) return [result, describe(member)];
@@ -161,11 +158,6 @@ function ofMember(
       'Clients on this machine find it by themselves only with a correct --rest-address' +
       (address.startsWith('https:') ? ', and a certificate that they trust.' : '.'),
   ];
-}
-
-/** Every member reports the same omissions of xDS, so they have rows of their own. */
-function ownReminderOf(status: ClusterStatus): string | null {
-  return adviceOf(findingsOf(status).filter((each) => isReminder(each) && !isXdsOmission(each)));
 }
 
 /** Whether a server runs at the address, but the command lacks the CA or the token for it. */

@@ -16,7 +16,6 @@ import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } fr
 import { certificateCodes, credentialCodes, issuerCodes, ofRunningMembers } from './credential-findings.ts';
 import { type HeardReport, reachableMs } from './member-reports.ts';
 import type { RecentClients } from './recent-clients.ts';
-import { reportedOmissions } from './xds-omissions.ts';
 
 /** A disk that needs this long for a write is overloaded or defective, and delays all writes while its member leads. */
 export const slowDiskMs = 500;
@@ -104,7 +103,6 @@ export function diagnose(situation: Situation, ofState: readonly Finding[] = [])
     ...drained.map((id) => finding('drained', [id])),
     ...alerts.filter(isReminder),
     differentOptions(situation, 'serving-differs'),
-    ...reportedOmissions(raft, reports),
   );
 }
 

@@ -56,7 +56,7 @@ import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
 import type { ReplacementDetector } from './replacement-detector.ts';
 import { sourceFindings } from './source-findings.ts';
-import type { XdsOmissions } from './xds-omissions.ts';
+import { reportedOmissions, type XdsOmissions } from './xds-omissions.ts';
 
 /**
  * A disk or process is reported when it has been slow for this long. A single slow write, such as the first after a
@@ -370,6 +370,7 @@ export class LocalCluster implements ClusterService, Reports {
     const ofLimits = limitFindings(settings.nodeId, this.readSettings, state.tokens.all());
     const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk, ofLimits].flat();
     const findings = diagnose(situation, ofState);
+    const omissions = reportedOmissions(raft, reports);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(facilities.clock.wallMs()),
@@ -378,6 +379,7 @@ export class LocalCluster implements ClusterService, Reports {
       datacenter: settings.datacenter,
       advice: adviceOf(findings),
       findings,
+      ...(omissions.length > 0 && { xds_omissions: omissions }),
       node: settings.nodeId,
       // A single member is the Raft leader even while it waits for its cluster. It serves no clients then, so no leader
       // is shown.

@@ -31,12 +31,13 @@ export function toStatusResponse({ members, ...status }: ClusterStatus): StatusR
   return { ...status, members: members.map(({ uptime_seconds: uptime, ...member }) => ({ ...member, uptime })) };
 }
 
-export function fromStatusResponse({ members, state, ...status }: StatusResponse): ClusterStatus {
+export function fromStatusResponse({ members, state, xds_omissions, ...status }: StatusResponse): ClusterStatus {
   const { cluster_identity, advice, leader, leader_since = null } = status;
   return {
     ...status,
     cluster_identity: cluster_identity || null,
     advice: advice || null,
+    ...(xds_omissions?.length ? { xds_omissions } : {}),
     leader: leader || null,
     leader_since,
     members: members.map(({ figures, lag = null, last_contact_ms = null, uptime: uptime_seconds, ...member }) => ({

@@ -447,6 +447,8 @@ export interface ClusterStatus {
   readonly advice: string | null;
   /** The contents of `advice` in structured form, with the most urgent finding first. Earlier releases omit them. */
   readonly findings?: readonly Finding[] | undefined;
+  /** Why xDS clients lack the endpoints of services that are up. It is absent if there is no such warning. */
+  readonly xds_omissions?: readonly Finding[] | undefined;
   /** The member that responds. */
   readonly node: string;
   readonly leader: string | null;

@@ -978,10 +978,11 @@ test('the status has an omission of xDS once for all running members, and it hid
   omissions.add({ finding: web });
   cluster.heard('a', reportOf({ clientFindings: [web] }));
   cluster.heard('c', reportOf({ clientFindings: [rejected, mail], clientAdvice: rejected.message }));
-  expect(await codes()).toBe('xds-clients-rejected c; xds-host-name a b; xds-no-port c');
+  const omitted = async () => codesOf((await cluster.status()).xds_omissions);
+  expect([await codes(), await omitted()]).toEqual(['xds-clients-rejected c', 'xds-host-name a b; xds-no-port c']);
   expect([alerts(), cluster.ownReport().clientAdvice]).toEqual(['', '']);
   caughtUpAtMs = nowMs += 4_000;
-  expect(await codes()).toBe('xds-host-name b');
+  expect([await codes(), await omitted()]).toEqual(['', 'xds-host-name b']);
 });
 
 test('a member that does not catch up after its start explains what to check', () => {

@@ -231,6 +231,7 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   for (const warning of new Set(warnings)) {
     if (warning !== null && warning !== reminderOf(status)) io.writeError(`warning: ${printable(warning)}\n`);
   }
+  for (const { message } of status.xds_omissions ?? []) io.writeError(`warning: ${printable(message)}\n`);
   if (status.leader === null) throw noLeader(status, await findAll());
 }
 

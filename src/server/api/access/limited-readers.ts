@@ -106,7 +106,7 @@ export function refuseEarlierAgent({ name, read_services }: IdentityRecord, head
 }
 
 /** Findings quote instances and addresses. */
-export function statusWithoutFindings(status: ClusterStatus): ClusterStatus {
+export function statusWithoutFindings({ xds_omissions: _omissions, ...status }: ClusterStatus): ClusterStatus {
   return { ...status, advice: null, findings: [] };
 }
 

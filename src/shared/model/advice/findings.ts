@@ -1,6 +1,5 @@
 import type { ClusterStatus } from '../service.ts';
 import type { FindingCode } from './sentences.ts';
-import { omissionSentences } from './xds-omissions.ts';
 
 /** Something that is wrong with a member or its cluster. */
 export interface Finding {
@@ -58,10 +57,9 @@ const diskCodes: readonly string[] = [
 /** These findings name a way around the limit of a token that may read only some services. */
 export const undoneLimitCodes = ['anonymous-undoes-limits', 'dns-undoes-limits'] as const satisfies FindingCode[];
 
+/** Released clients take any other code for a problem, so a new kind of warning needs its own field in the status. */
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   ...undoneLimitCodes,
-  // Any reader can ask xDS for a wrong name, and must not make the cluster look broken.
-  ...(Object.keys(omissionSentences) as FindingCode[]),
   'peers-reminder',
   'moving',
   'serving-differs',

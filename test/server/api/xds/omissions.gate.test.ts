@@ -25,7 +25,7 @@ async function newRegistry() {
     await running.stop();
   });
   const { registry, cluster } = running.member;
-  const findings = async () => (await cluster.status()).findings?.filter(({ code }) => code.startsWith('xds-')) ?? [];
+  const findings = async () => (await cluster.status()).xds_omissions ?? [];
   return {
     ...running,
     xds,
@@ -79,6 +79,19 @@ test.each([
   const rows: { details: string }[] = JSON.parse(doctor.out);
   const naming = rows.filter(({ details }) => details.includes(`"${name}"`));
   expect([doctor.code, naming]).toEqual([0, [{ check: 'xds', result: 'warning', details: message }]]);
+});
+
+// The `doctor` of 0.7.0 takes any advice, and any finding with an unknown code, for a problem of the cluster.
+test('omissions stay out of the advice and the findings, and `status` has a line for each', async () => {
+  const { xds, add, url } = await newRegistry();
+  await add('web', 1, rest);
+  await receiveAll(xds.open(envoyNode), ['web#admin', 'web#http']);
+  const { body } = await call(url, 'GET', '/v1/cluster');
+  expect(body).toMatchObject({ advice: null, findings: [], xds_omissions: { length: 2 } });
+  const { code, out, err } = await run(['status', '--url', url]);
+  const lines = (out + err).split('\n').filter((line) => line.includes('xDS'));
+  const lineOf = (name: string) => expect.stringMatching(`^warning: .* for "${name}", .* service_name "web#REST"\\.$`);
+  expect([code, lines]).toEqual([0, [lineOf('web#admin'), lineOf('web#http')]]);
 });
 
 test('the finding follows the service and the clients, and the log has it once', async () => {

@@ -115,6 +115,9 @@ export const clusterSchemas = {
         'What is wrong and what the operator should do about it, as in the health report. null if nothing is wrong.',
       ),
     findings: findings.describe('The problems behind the advice in structured form, with the most urgent first.'),
+    xds_omissions: findings.describe(
+      'Why xDS clients lack the endpoints of services that are up. These warnings are no problems of the cluster. Absent if there are none.',
+    ),
     node: z.string().describe('The member that sent this response.'),
     leader: z.string().nullable(),
     leader_since: timestamp.nullable().describe('Time of the election. null if unknown.'),
