@@ -99,6 +99,8 @@ export class Assignments {
   /** The names of leaders that the member cannot resolve yet. */
   readonly #postponed = new Set<Wanted>();
   readonly #isolation = new Isolation();
+  /** The names that the status shows as rejected. A name stays here until the client accepts it, or it has no endpoints. */
+  readonly #rejected = new Set<Wanted>();
   #cancelRetry: (() => void) | undefined;
   #revision = 0;
   #isSettling = false;
@@ -168,6 +170,7 @@ export class Assignments {
       if (names.has(text)) continue;
       this.#due.delete(wanted);
       this.#postponed.delete(wanted);
+      this.#rejected.delete(wanted);
       this.#kept.delete(text);
       this.#remoteOnly.delete(text);
       this.#isolation.forget(text);
@@ -220,13 +223,20 @@ export class Assignments {
 
   noteAcceptance(nonce: number): void {
     this.#isolation.accept(nonce);
+    for (const wanted of this.#rejected) {
+      if (this.#isolation.names.has(wanted.text)) continue;
+      this.#rejected.delete(wanted);
+      this.#options.following.setOmission(wanted.text, null);
+    }
   }
 
   /** Returns the name of the rejected assignment, if it is known. */
   noteRejection(nonce: number): string | undefined {
     const { dropped, cause } = this.#isolation.reject(nonce);
     if (dropped.length > 0) this.sendAgain(dropped);
-    return cause;
+    const wanted = cause === undefined ? undefined : this.#wanted.get(cause);
+    if (wanted) this.#rejected.add(wanted);
+    return wanted?.text;
   }
 
   changed(service: string): void {
@@ -281,8 +291,10 @@ export class Assignments {
     const { text, name } = wanted;
     // The client can have dropped the name during the read.
     if (this.#wanted.get(text) !== wanted) return;
-    if (name && obstacle !== undefined) this.#options.noEndpoints({ text, name, obstacle });
-    else this.#options.following.setOmission(text, null);
+    if (name && obstacle !== undefined) {
+      this.#rejected.delete(wanted);
+      this.#options.noEndpoints({ text, name, obstacle });
+    } else if (!this.#rejected.has(wanted)) this.#options.following.setOmission(text, null);
   }
 
   /**

@@ -20,6 +20,7 @@
 
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { finding } from '../../../shared/model/advice/sentences.ts';
 import { RegistryError } from '../../../shared/model/errors.ts';
 import type { Following } from '../../../shared/model/xds/following.ts';
 import type { Call } from '../call.ts';
@@ -324,6 +325,9 @@ class XdsStream {
     const cause = type === 'assignment' ? this.#assignments.noteRejection(nonce) : undefined;
     this.#shared.metrics?.xds.rejected(type);
     this.#report('rejection', { type, resource: cause && this.#shown(cause), reason: this.#shown(reason) });
+    if (cause === undefined) return;
+    const rejected = finding('xds-endpoints-rejected', [], this.#shorten(cause), this.#shorten(reason));
+    this.#following.setOmission(cause, { finding: rejected });
   }
 
   #tooManyNames(names: number): RegistryError {
@@ -337,10 +341,14 @@ class XdsStream {
     const omission = explainEmptyName(empty, {
       following: this.#following,
       tokenName: this.#transport.call.identity.name,
-      shown: (text) => shownText(text, this.#peer.token, maxQuotedCharacters),
+      shown: (text) => this.#shorten(text),
     });
     const isNew = this.#following.setOmission(empty.text, omission);
     if (omission && isNew) this.#shared.reports.addOmission(omission, this.#sender);
+  }
+
+  #shorten(text: string): string {
+    return shownText(text, this.#peer.token, maxQuotedCharacters);
   }
 
   #report(kind: ReportKind, facts: object): void {

@@ -1,4 +1,4 @@
-/** The findings for a name that xDS gives no endpoints although its service is up. */
+/** The findings for a name whose endpoints do not reach an xDS client although its service is up. */
 
 import type { Finding } from './findings.ts';
 
@@ -32,6 +32,8 @@ export const omissionSentences = {
     `${lead(name)}: the client's token may not read that service. Add the service to the --read-services of the token, which the member's log names.`,
   'xds-environment-hidden': (_: Ids, name: string): string =>
     `${lead(name)}: the client's token may not read the environment in that name. Correct the name, or add the environment to the --environment of the token, which the member's log names.`,
+  'xds-endpoints-rejected': (_: Ids, name: string, reason: string): string =>
+    `xDS clients reject the endpoints for ${quoted(name)}, and so have outdated endpoints or none; their reason is ${quoted(reason)}. If this is Envoy's local cluster, remove local_cluster_name or let it name a static cluster: see "Rare cases" in docs/xds.md. Otherwise correct what the reason names.`,
   'xds-more-omissions': (): string =>
     `xDS clients get no endpoints for more than these ${maxShownOmissions} names. The others are in the logs of the members, and appear here when these are fixed.`,
 };

@@ -1,6 +1,7 @@
 /** The client of these tests rejects as Envoy does. `test/process/xds/envoy.long.test.ts` shows the same with the real Envoy. */
 
 import { expect, onTestFinished, test } from 'vitest';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { envoyNode, grpcInstance, type RawXdsStream, serveXds, type XdsResponse } from './xds-client.ts';
 
@@ -19,13 +20,14 @@ async function newRegistry() {
     await xds.close();
     await running.stop();
   });
-  const { registry } = running.member;
+  const { registry, cluster } = running.member;
   const add = (name: string, port: number) => registry.register(grpcInstance(name, port));
   const drain = (draining: boolean) => registry.setMaintenance({ name: 'edge', id: 'at-2', draining });
   for (const name of names) await add(name, 1);
   await add('edge', 2);
   await drain(true);
-  return { xds, add, drain };
+  const pollWarnings = () => expect.poll(async () => (await cluster.status()).xds_omissions, { timeout: patienceMs });
+  return { xds, add, drain, pollWarnings };
 }
 
 /** Answers the next responses, and returns the names in each of them and the last nonce. */
@@ -72,6 +74,29 @@ test('a rejected name comes alone and last until the client accepts it, and the 
   stream.ask('assignment', more, { response_nonce: accepted.response_nonce });
   expect((await answer(stream, 1, more)).responses).toEqual([more]);
   expect(await countRest(stream)).toBe(0);
+});
+
+test('the status names the rejected assignment until the client accepts it or no longer wants it', async () => {
+  const { xds, add, drain, pollWarnings } = await newRegistry();
+  const message = expect.stringMatching(/"edge".*"Unexpected non-zero priority.*local_cluster_name/);
+  const warnings = [{ code: 'xds-endpoints-rejected', members: ['node-1'], message }];
+  const stream = xds.open(envoyNode).ask('assignment', names);
+  await answer(stream, 4);
+  await pollWarnings().toEqual(warnings);
+
+  // A change that the client has not answered yet does not end the warning.
+  await add('edge', 3);
+  await stream.next();
+  await pollWarnings().toEqual(warnings);
+  await drain(false);
+  await answer(stream, 1);
+  await pollWarnings().toBeUndefined();
+
+  await drain(true);
+  const { response_nonce } = await answer(stream, 1);
+  await pollWarnings().toEqual(warnings);
+  stream.ask('assignment', ['first'], { response_nonce });
+  await pollWarnings().toBeUndefined();
 });
 
 test('a rejection that arrives after later responses repeats the names that those responses lack', async () => {
