@@ -11,7 +11,7 @@ import type { CompatOptions } from '../api-options.ts';
 import type { Call, Freshness } from '../call.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { parseFreshness, setIndexHeaders, valuesOf } from './requests.ts';
+import { parseFreshness, parseWaitMs, setIndexHeaders, valuesOf } from './requests.ts';
 import type { Built } from './views.ts';
 
 /** Returns the regions that the parameter `dc` asks for, as the `datacenter` of a `ListingScope`. */
@@ -26,17 +26,25 @@ export function datacentersOf({ datacenter, service }: CompatOptions): string[] 
   return [...new Set([datacenter, ...service.regions().map(({ name }) => name)])];
 }
 
-/** Reads a listing, and sets the headers of its response. @throws RegistryError if the scope names an unknown region */
+/**
+ * Reads a listing, and sets the headers of its response.
+ * @param isKnown makes the query block by content and not by index: it waits while the client already has the body
+ * @throws RegistryError if the scope names an unknown region
+ */
 export function readListing<T>(
   request: RestRequest,
   reply: RestReply,
   options: CompatOptions,
   scope: ListingScope,
   view: ListingView<Built<T>>,
+  isKnown?: (body: T) => boolean,
 ): Eventually<Built<T>> {
   // As in Consul, the lists below `agent/` ignore `dc`, `index` and `wait`.
   const [freshness, asked] = scope.of === 'agent' ? [] : [parseFreshness(request), scope.datacenter];
-  return andThen(runListing(request.call, { scope, view }, freshness), (listing) => {
+  const reading = isKnown
+    ? waitForOtherBody(request, { scope, view }, isKnown)
+    : runListing(request.call, { scope, view }, freshness);
+  return andThen(reading, (listing) => {
     const shift = indexShiftOf(request.call.identity);
     const { value, index, stalenessMs } = listing as Listing<Built<T>>;
     const isNamed = asked !== undefined && isPeerRegion(asked);
@@ -47,6 +55,25 @@ export function readListing<T>(
     if (request.call.identity.readLimit) reply.header('x-consul-results-filtered-by-acls', 'true');
     return value;
   });
+}
+
+/** Repeats a blocking query until its body is new to the client, or until the time in the parameter `wait` is over. */
+async function waitForOtherBody<T>(
+  request: RestRequest,
+  input: { readonly scope: ListingScope; readonly view: ListingView<Built<T>> },
+  isKnown: (body: T) => boolean,
+): Promise<Listing<unknown>> {
+  const { call } = request;
+  const untilMs = performance.now() + parseWaitMs(request);
+  let listing = await runListing(call, input, undefined);
+  for (;;) {
+    const { value, index } = listing as Listing<Built<T>>;
+    const waitMs = untilMs - performance.now();
+    if (!isKnown(value.body) || waitMs <= 0 || call.signal.aborted) return listing;
+    listing = await runListing(call, input, { longPoll: { after: index + indexShiftOf(call.identity), waitMs } });
+    // A query that has ended without a change would end at once again.
+    if (listing.index === index) return listing;
+  }
 }
 
 /** Consul's clients report a failed query as an error, so a blocking query whose token changes responds with the new rights. */

@@ -50,15 +50,20 @@ export function localFreshnessOf(request: RestRequest, datacenter: string): Fres
 
 /** Reads the parameters `stale`, `index` and `wait`. @throws RegistryError */
 export function parseFreshness(request: RestRequest): Freshness {
-  const [[index], [wait]] = [valuesOf(request, 'index'), valuesOf(request, 'wait')];
-  const seconds = wait ? secondsOf(wait) : 0;
-  if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
-  const after = parseIndex(index || '0');
-  const waitMs = waitMsOf(seconds);
+  const waitMs = parseWaitMs(request);
+  const after = parseIndex(valuesOf(request, 'index')[0] || '0');
   return {
     consistency: consistencyOf(request),
     longPoll: after > 0 ? { after, waitMs } : undefined,
   };
+}
+
+/** Returns how long a blocking query may wait. @throws RegistryError */
+export function parseWaitMs(request: RestRequest): number {
+  const [wait] = valuesOf(request, 'wait');
+  const seconds = wait ? secondsOf(wait) : 0;
+  if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
+  return waitMsOf(seconds);
 }
 
 export function consistencyOf(request: RestRequest): Freshness['consistency'] {

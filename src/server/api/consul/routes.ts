@@ -146,6 +146,15 @@ function sendJson(reply: RestReply, body: unknown): void {
   reply.type('application/json').send(Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body)));
 }
 
+/** Returns the first service in a body of `agent/services`, with the hash of its content. */
+function parseHashedService(body: Buffer): { readonly ContentHash: string } | undefined {
+  const [service] = Object.values<Readonly<Record<string, unknown>>>(JSON.parse(String(body)));
+  if (!service) return undefined;
+  // A new result of a check raises the indexes, but changes nothing in the service.
+  const { CreateIndex: _created, ModifyIndex: _modified, ...content } = service;
+  return { ...service, ContentHash: hashOf(JSON.stringify(content)) };
+}
+
 function readRoutes(options: CompatOptions): ServedRoute[] {
   const { datacenter } = options;
   const list = <T>(
@@ -154,6 +163,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     scope: ListingScope,
     form: Form<T>,
     own?: Partial<ConsulSelection>,
+    isKnown?: (body: Buffer) => boolean,
   ): Eventually<Buffer> => {
     const [filter = ''] = valuesOf(request, 'filter');
     const nodeMeta = valuesOf(request, 'node-meta');
@@ -164,7 +174,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const isForHostAgent = (scope.of === 'agent' && parseHostedNode(request) !== undefined) || undefined;
     const view = viewOf(form, { datacenter, isNearest, isForHostAgent, near, filter, nodeMeta, ...own });
     const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
-    return andThen(readListing(request, reply, options, inRegions, view), ({ body }) => body);
+    return andThen(readListing(request, reply, options, inRegions, view, isKnown), ({ body }) => body);
   };
   const read = (path: string, bodyOf: (request: RestRequest, reply: RestReply) => Eventually<Buffer>) =>
     route('GET', path, operations.listing, (request, reply) =>
@@ -223,14 +233,12 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     read('/agent/checks', (request, reply) => list(request, reply, ofAgent(request), forms.agentChecks)),
     route('GET', '/agent/service/*', operations.listing, async (request, reply) => {
       const id = restOfPath(request, 'service ID');
-      const [service] = Object.values<Readonly<Record<string, unknown>>>(
-        JSON.parse(String(await list(request, reply, ofAgent(request, id), forms.agentServices))),
-      );
+      const [hash] = valuesOf(request, 'hash');
+      const isKnown = hash ? (body: Buffer) => parseHashedService(body)?.ContentHash === hash : undefined;
+      const found = await list(request, reply, ofAgent(request, id), forms.agentServices, {}, isKnown);
+      const service = parseHashedService(found);
       if (!service) throw unknown('service', id);
-      // A new result of a check raises the indexes, but changes nothing in the service.
-      const { CreateIndex: _created, ModifyIndex: _modified, ...content } = service;
-      const ContentHash = hashOf(JSON.stringify(content));
-      sendJson(reply.header('x-consul-contenthash', ContentHash), { ...service, ContentHash });
+      sendJson(reply.header('x-consul-contenthash', service.ContentHash), service);
     }),
     ...['/event/list', '/query'].map((path) => read(path, nothing)),
     read('/query/{name}/execute', (request, reply) => executeQuery(request, reply, options)),

@@ -60,6 +60,23 @@ describe('indexes', () => {
     },
   );
 
+  test('are not what agent/service/ID waits for: it blocks while the service has the given hash', async () => {
+    await register('hashed', ttl);
+    const { ContentHash } = await read('agent/service/hashed');
+    const path = `agent/service/hashed?hash=${ContentHash}`;
+    const held = get(path);
+    await write('check/fail/service:hashed');
+    await register('unrelated');
+    expect(await read(`${path}&wait=50ms`)).toMatchObject({ ContentHash, Port: 80 });
+    await register('hashed', { Port: 81 });
+    const changed = (await held).body;
+    expect([changed.Port, (await read(path)).Port]).toEqual([81, 81]);
+
+    const untilRemoved = get(`agent/service/hashed?hash=${changed.ContentHash}`);
+    await write('service/deregister/hashed');
+    expect([(await untilRemoved).status, (await get(`${path}&wait=10`)).status]).toEqual([404, 400]);
+  });
+
   test('have at most the 14 digits that Lua prints, in headers and in bodies', async () => {
     await register('short', ttl);
     const index = await indexOf('health/service/short');
