@@ -170,7 +170,7 @@ export class Verdicts {
     const tally = tallies.get(key) ?? emptyTally();
     const { serving } = tally;
     const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
-    const shortage = yield* findingShortage(roster, tally, covers, nowMs);
+    const shortage = yield* findingShortage(roster, tally, covers, nowMs, listed);
     const { minUp: declared, counting, hasLeader } = sharedBy(tallies, key);
     const isEmpty = !tallies.has(key);
     const minUp = isEmpty ? (roster?.last?.minUp ?? 0) : declared;

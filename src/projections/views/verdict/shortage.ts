@@ -3,11 +3,13 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
 import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
+import { countingProcesses } from './process-counts.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -41,12 +43,16 @@ const noShortage: Shortage = {
   loopFailures: [],
 };
 
-/** @param covers whether an environment that an instance names belongs to the verdict */
+/**
+ * @param covers whether an environment that an instance names belongs to the verdict
+ * @param listed shows which ids belong to one process. Without it, each id counts for the alarm.
+ */
 export function* findingShortage(
   roster: Roster | undefined,
   tally: Readonly<Tally>,
   covers: (environment: Environment | undefined) => boolean,
   nowMs: number,
+  listed?: ListedService,
 ): Sliced<Shortage> {
   if (!roster || roster.isAtRest)
     return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
@@ -58,6 +64,8 @@ export function* findingShortage(
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
   };
+  const processes = listed && (yield* countingProcesses({ listed, roster, vacancies, covers, nowMs }));
+  const raisesAlarm = (vacancy: Vacancy): boolean => isAlarming(vacancy, processes ?? counts);
   const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
   const spare: string[] = [];
   for (const id of tally.unhealthy) {
@@ -68,8 +76,7 @@ export function* findingShortage(
   return {
     usual: counts.usual,
     vacancies,
-    alarming:
-      failures.length === vacancies.length ? failures : yield* keeping(vacancies, (each) => isAlarming(each, counts)),
+    alarming: failures.length === vacancies.length ? failures : yield* keeping(vacancies, raisesAlarm),
     failures,
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,

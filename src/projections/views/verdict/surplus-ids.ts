@@ -5,23 +5,35 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { append } from './calls.ts';
 
-const none: ReadonlySet<string> = new Set();
+/** Maps each id that does not count to the id that stands for its process. */
+export type SurplusIds = ReadonlyMap<string, string>;
+
+const none: SurplusIds = new Map();
 
 /** Each change of a service raises its revision, except for a removal, which lowers its size. */
-const cache = new WeakMap<ListedService, { revision: number; size: number; ids: ReadonlySet<string> }>();
+const cache = new WeakMap<ListedService, { revision: number; size: number; ids: SurplusIds }>();
 
 /** Returns the ids that the guard of drains does not count, because another id stands for the same process. */
-export function findSurplusIds(service: ListedService | undefined): ReadonlySet<string> {
-  if (!service?.declaresMinimum || ![...service.profiles()].some(({ permanent }) => permanent)) return none;
+export function findSurplusIds(service: ListedService | undefined): SurplusIds {
+  return service?.declaresMinimum && canHaveSurplusIds(service) ? groupIds(service) : none;
+}
+
+export function canHaveSurplusIds(service: ListedService): boolean {
+  for (const { permanent } of service.profiles()) if (permanent) return true;
+  return false;
+}
+
+/** Works like `findSurplusIds` for any service. It reads the address of every instance, once for each revision. */
+export function groupIds(service: ListedService): SurplusIds {
   const { revision, size } = service;
   const known = cache.get(service);
   if (known?.revision === revision && known.size === size) return known.ids;
   const byEnvironment = new Map<string, Row[]>();
   for (const row of service.headers()) append(byEnvironment, environmentOf(row), row);
-  const ids = new Set<string>();
+  const ids = new Map<string, string>();
   for (const process of [...byEnvironment.values()].flatMap((rows) => findRepeatedProcesses(rows))) {
-    const counted = process.find((row) => standingOf(row).countsTowardsMinimum) ?? process[0];
-    for (const row of process) if (row !== counted) ids.add(row.registration.id);
+    const counted = process.find((row) => standingOf(row).countsTowardsMinimum) ?? (process[0] as Row);
+    for (const row of process) if (row !== counted) ids.set(row.registration.id, counted.registration.id);
   }
   cache.set(service, { revision, size, ids });
   return ids;

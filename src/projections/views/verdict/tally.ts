@@ -17,7 +17,7 @@ import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 import { isRowNotChecked } from './not-checked.ts';
-import { findSurplusIds } from './surplus-ids.ts';
+import { findSurplusIds, type SurplusIds } from './surplus-ids.ts';
 
 export interface Tally {
   serving: number;
@@ -139,7 +139,7 @@ type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined
 type Minimum = Pick<Tally, 'minUp' | 'counting'>;
 
 /** Returns for each environment the spelling with the fewest spare instances. The verdict states the minimum of that one. */
-function* findingTightest(service: ListedService, surplus: ReadonlySet<string>): Sliced<Tightest> {
+function* findingTightest(service: ListedService, surplus: SurplusIds): Sliced<Tightest> {
   if (!service.declaresMinimum || !service.clashingSpellings()) return undefined;
   const groups = new Map<string, Minimum & { environment: Environment; spelling: string | undefined; size: number }>();
   for (const instance of service.headers()) {
@@ -162,7 +162,7 @@ function* findingTightest(service: ListedService, surplus: ReadonlySet<string>):
   return new Map(guarded.map((group) => [group.environment, group]));
 }
 
-function countForMinimum(instance: Row, minimum: Minimum, surplus: ReadonlySet<string>): void {
+function countForMinimum(instance: Row, minimum: Minimum, surplus: SurplusIds): void {
   const { serves, countsTowardsMinimum } = standingOf(instance);
   minimum.minUp = Math.max(minimum.minUp, minUpOf(instance.registration.metadata) ?? 0);
   if (surplus.has(instance.registration.id)) return;
@@ -170,7 +170,7 @@ function countForMinimum(instance: Row, minimum: Minimum, surplus: ReadonlySet<s
     minimum.counting++;
 }
 
-function count(instance: Row, tally: Tally, tightest: Tightest, surplus: ReadonlySet<string>): void {
+function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds): void {
   const only = tightest?.get(environmentOf(instance));
   if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally, surplus);
   const { registration, maintenance } = instance;

@@ -1,0 +1,77 @@
+/**
+ * A roster counts ids, but a process can have several. The earlier ids of a serving process would hide a bad release, and
+ * those of a restarting process would raise an alarm in a good one. So the rule of the half counts processes.
+ */
+
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { siteOfHeader } from '../../../shared/model/drains/addresses.ts';
+import { holdersOf } from '../../../shared/model/maintenance.ts';
+import type { Environment } from '../../../shared/model/records.ts';
+import { standingOf } from '../../../shared/model/traffic.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { Row } from '../../../state/registry/catalog/rows.ts';
+import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
+import { canHaveSurplusIds, groupIds } from './surplus-ids.ts';
+
+/** The part of a service that one verdict covers. */
+interface Covered {
+  readonly listed: ListedService;
+  readonly roster: Roster;
+  readonly vacancies: readonly Vacancy[];
+  covers(environment: Environment | undefined): boolean;
+  readonly nowMs: number;
+}
+
+/** Returns how many processes serve and usually serve, or `undefined` if the numbers of ids give the same alarm. */
+export function* countingProcesses(covered: Covered): Sliced<Pick<Roster, 'serving' | 'usual'> | undefined> {
+  const { listed, roster, vacancies, nowMs } = covered;
+  if (!vacancies.some(({ kind }) => kind === 'awaited') || !canHaveSurplusIds(listed)) return undefined;
+  if (yield* findingEnoughSites(covered)) return undefined;
+  const surplusIds = groupIds(listed);
+  if (surplusIds.size === 0) return undefined;
+
+  const vacantSites = new Set(vacancies.filter(({ of }) => !isGone(of)).map(({ of }) => of.site));
+  // A process that has deregistered its latest id still has the vacancy of an earlier one.
+  const departed = vacancies.filter(({ of }) => isGone(of) && !(of.site && vacantSites.has(of.site))).length;
+  const vacantIds = new Set(vacancies.filter(({ of }) => !isGone(of)).map(({ of }) => of.id));
+  const serving = new Set<string>();
+  // For each process that serves or lacks, this is when the oldest of its counted ids has registered.
+  const registered = new Map<string, number>();
+  let recentRepeats = 0;
+  for (const row of listed.headers()) {
+    if (slice.isOver()) yield;
+    const { id } = row.registration;
+    const serves = servesIn(covered, row);
+    if (!serves && !vacantIds.has(id) && !hasLeftNoVacancy(covered, row)) continue;
+    const process = surplusIds.get(id) ?? id;
+    if (serves) serving.add(process);
+    const otherMs = registered.get(process);
+    if (otherMs !== undefined && nowMs < Math.max(otherMs, row.registeredAtMs) + graceMs) recentRepeats++;
+    registered.set(process, Math.min(otherMs ?? row.registeredAtMs, row.registeredAtMs));
+  }
+  // The roster has taken a further id of a process for an additional instance, which is surplus for a while.
+  const surplus = Math.max(0, roster.surplus.length - recentRepeats);
+  const lacking = registered.size - serving.size + departed;
+  return { serving: serving.size, usual: serving.size + Math.max(0, lacking - surplus) };
+}
+
+/** Returns whether so many sites serve that they certainly have half of the processes. It reads no further. */
+function* findingEnoughSites(covered: Covered): Sliced<boolean> {
+  const mostLacking = covered.vacancies.length + covered.listed.draining;
+  const sites = new Set<string | undefined>();
+  for (const row of covered.listed.headers()) {
+    if (servesIn(covered, row) && sites.add(siteOfHeader(row)).size >= mostLacking) return true;
+    if (slice.isOver()) yield;
+  }
+  return false;
+}
+
+/** A safe restart uses up a surplus that exceeds the serving ids. That surplus can belong to the ids of another process. */
+function hasLeftNoVacancy({ roster, covers }: Covered, { registration, maintenance }: Row): boolean {
+  const isRestarting = holdersOf(maintenance).includes('restart');
+  return isRestarting && covers(registration.metadata.environment) && !roster.starters.get(registration.id);
+}
+
+function servesIn({ covers }: Covered, row: Row): boolean {
+  return standingOf(row).serves && covers(row.registration.metadata.environment);
+}
