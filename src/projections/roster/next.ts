@@ -39,6 +39,8 @@ export type Input = { readonly atMs: number } & (
       readonly isWorker?: boolean | undefined;
       /** It is false below `serversLevel`. */
       readonly marksBystanders?: boolean;
+      /** Whether its host agent has removed it, because a new id has taken its address. It is false below `processesLevel`. */
+      readonly isReplaced?: boolean;
     }
   /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
   | { readonly type: 'eviction'; readonly seen: InstanceObservation }
@@ -80,6 +82,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin, isRefined: 
       if (input.hasServed) leave(roster, input, hasTwin, isRefined);
       else if (!dropDeadWorker(roster, input))
         follow(roster, isRefined ? withKeptAlarm(roster, input.seen) : input.seen, input.heartbeatMs !== undefined);
+      dropReplacedId(roster, input, hasTwin);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
       break;
@@ -203,6 +206,15 @@ function dropDeadWorker(roster: Roster, { seen, heartbeatMs, isWorker }: Absence
   if (drained?.fate === 'drained') giveVacancy(roster, drained);
   else roster.surplus.pop();
   return true;
+}
+
+/** Rule 2: one new id replaces all ids of a process, so they keep one place together. Workers each have a successor. */
+function dropReplacedId(roster: Roster, { seen, isReplaced, isWorker }: Absence, hasTwin: HasTwin): void {
+  const vacancy = isReplaced && !isWorker ? roster.vacancies.get(seen.id) : undefined;
+  if (!vacancy || !(roster.vacancies.hasOtherAt(seen) || hasTwin(roster, seen))) return;
+  roster.close(vacancy);
+  // A safe restart has left the surplus of this further id alone.
+  roster.surplus.pop();
 }
 
 function giveVacancy(roster: Roster, drained: InstanceObservation): void {

@@ -1,6 +1,7 @@
 /** Connects the rosters with the state machine, which knows them only as a `Projection`. */
 
 import type { Sliced } from '../../shared/base/slices.ts';
+import { processesLevel } from '../../shared/model/drains/processes.ts';
 import type { RegistryEvent } from '../../shared/model/machine.ts';
 import { refinedRostersLevel, serversLevel } from '../../state/registry/levels.ts';
 import type { RegistryLimits } from '../../state/registry/memories.ts';
@@ -42,6 +43,7 @@ class RosterProjection extends Rosters implements Projection {
       () => position.featureLevel >= refinedRostersLevel,
       (service) => catalog.service(service)?.allServing(),
       () => position.featureLevel >= serversLevel,
+      () => position.featureLevel >= processesLevel,
     );
     this.#listedOf = listedOf;
     this.#guard = guard;

@@ -1,10 +1,19 @@
 import { expect, test } from 'vitest';
 import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
+import { writeReason } from '../../../../src/shared/model/causes/recorded-reasons.ts';
 import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
+import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { Stage } from '../../roster/stage.ts';
+
+interface Replacement {
+  readonly isSafe: boolean;
+  /** Whether the checks of the earlier ids fail between the two processes. */
+  readonly isNoticed: boolean;
+  readonly firstStatus: 'passing' | 'critical';
+}
 
 /** Runs a program without a minimum on numbered hosts. It takes a new id at each start. */
 class Programs extends Stage {
@@ -35,14 +44,35 @@ class Programs extends Stage {
     }
   }
 
+  /**
+   * Starts a process whose agent removes the earlier ids, and lets it serve.
+   * @param position how many of the removals come before the new id
+   */
+  replace(host: number, how: Replacement, position: number): void {
+    const earlier = this.#idsOn(host);
+    const setDrain = (id: string, draining: boolean) =>
+      this.apply({ type: 'set-maintenance', name: 'web', id, draining, restart: true, force: true });
+    const remove = (id: string) => this.stop(`web/${id}`, writeReason({ kind: 'replaced-by-new-id' }));
+    if (how.isSafe) setDrain(earlier[0] ?? '', true);
+    if (how.isNoticed) for (const id of earlier) this.report(`web/${id}`, 'critical');
+    this.#ids.delete(host);
+    earlier.slice(0, position).forEach(remove);
+    this.launch(host, how.firstStatus);
+    const [heir = ''] = this.#idsOn(host);
+    if (how.isSafe) setDrain(heir, true);
+    earlier.slice(position).forEach(remove);
+    this.report(`web/${heir}`, 'passing');
+    if (how.isSafe) setDrain(heir, false);
+  }
+
   #idsOn(host: number): string[] {
     return this.#ids.get(host) ?? [];
   }
 }
 
 /** @param earlierIds their number on each host */
-function runPrograms(earlierIds: readonly number[], ageSeconds: number): Programs {
-  const programs = new Programs();
+function runPrograms(earlierIds: readonly number[], ageSeconds: number, featureLevel?: number): Programs {
+  const programs = new Programs({}, undefined, featureLevel);
   for (const host of earlierIds.keys()) programs.launch(host);
   programs.pass(3_600_000);
   for (const [host, count] of earlierIds.entries()) for (let id = 0; id < count; id++) programs.launch(host);
@@ -81,4 +111,31 @@ test('processes that were just added do not raise the usual number, beside old i
   for (const host of [2, 3, 4]) programs.launch(host);
   for (const host of [0, 2, 3]) programs.restart(host);
   expect(programs.verdict().state).toBe('up');
+});
+
+const replacements = [true, false].flatMap((isSafe) =>
+  [true, false].flatMap((isNoticed) =>
+    (['passing', 'critical'] as const).map((firstStatus): Replacement => ({ isSafe, isNoticed, firstStatus })),
+  ),
+);
+
+test.each(replacements)('one new id takes the place of all ids that it replaces: %o', async (how) => {
+  for (const age of [30, 900])
+    for (const ids of [1, 2, 3])
+      for (let position = 0; position < ids; position++) {
+        const variant = `${ids} ids of ${age} s, ${position} removed first`;
+        const programs = runPrograms([ids - 1, 0], age);
+        programs.replace(0, how, position);
+        expect((await programs.why('web')).summary, variant).toMatch(/^web is up.*: 2 instances are serving/);
+        expect(programs.verdict().vacancies, variant).toBeUndefined();
+        // No surplus is left that could hide a failure.
+        programs.launch(1, 'critical');
+        expect(programs.verdict(), variant).toMatchObject({ state: 'degraded', serving: 1, served_before: 2 });
+      }
+});
+
+test('below their feature level, each replaced id keeps its vacancy, as on a member of an earlier release', () => {
+  const programs = runPrograms([1, 0], 900, processesLevel - 1);
+  programs.replace(0, { isSafe: false, isNoticed: true, firstStatus: 'critical' }, 1);
+  expect(programs.verdict()).toMatchObject({ serving: 2, served_before: 3 });
 });
