@@ -26,7 +26,7 @@ export const featureLevels: readonly string[] = [
   'snapshots that store instances in columns, rosters in snapshots, expected numbers of instances, and the end of the tokens of departed hosts',
   "the alignment of the members' rosters, limits in bytes for removed instances, and separate minimums for services with one native name",
   "workers that drain together, minimums that omit dead ids, rosters that tell a drained instance from its dead predecessor, empty rosters that stay empty in a snapshot, one record in the history for the routine changes of a mass restart, a limit in bytes for lost locks, hashed names for services of Consul's API whose native names clash, the move to production of the stored instances with prod in their Meta, further environments, and tokens that read only some services",
-  'ids of one process that count once and drain together, previews that yield their ids whatever the tokens are and hold up no drain of a node, and reserves of sessions and keys for elections',
+  'ids of one process that count once and drain together, one place in a roster for the ids that a new id replaces, previews that yield their ids whatever the tokens are and hold up no drain of a node, and reserves of sessions and keys for elections',
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
