@@ -421,7 +421,7 @@ export class LocalInstances {
     if (departure) this.#tombstones.addDeparture(departure);
     this.#host.revision++;
     this.#announce(cause, instance, instance);
-    this.drains.afterRemoval(instance, cause);
+    this.drains.afterRemoval(instance, cause, reason);
   }
 }
 

@@ -1,4 +1,5 @@
 import { crossingOf } from '../../../shared/model/access/environments.ts';
+import { readReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import { hasPeerAtAddress, siteOfHeader } from '../../../shared/model/drains/addresses.ts';
 import { processesLevel, processOf } from '../../../shared/model/drains/processes.ts';
 import { isLaterStep, type StoredRun } from '../../../shared/model/drains/runs.ts';
@@ -150,8 +151,9 @@ export class InstanceDrains {
     return this.#host.featureLevel >= processesLevel ? findOtherIds(this.#catalog, own) : [];
   }
 
+  /** The only id of a process can share its drain too, with an id that registers later. */
   #sharesDrain(own: Registration): boolean {
-    return this.#isWorker(own) || this.#otherIdsOf(own).length > 0;
+    return this.#isWorker(own) || this.#processOf(own) !== undefined;
   }
 
   /** Returns the listed instances that share the drain of `own`. An instance has either other workers or other ids. */
@@ -358,22 +360,34 @@ export class InstanceDrains {
     this.#bury(plain);
   }
 
-  afterRemoval(removed: Instance, cause: Tombstone['cause']): void {
+  afterRemoval(removed: Instance, cause: Tombstone['cause'], reason?: string): void {
     this.#reviewSharedMaintenance(removed);
-    this.#endNamedDrain(removed, cause);
+    this.#endNamedDrain(removed, cause, reason);
   }
 
   /**
    * A plain drain ends when its instance leaves, so the other workers or ids return to traffic when no named one is left.
-   * Those that have fallen silent together with it keep the drain, as one process would until it returns.
+   * Those that have fallen silent together with it keep the drain, as one process would until it returns. So does an id for
+   * which a host agent has removed the named one.
    */
-  #endNamedDrain({ registration, maintenance }: Instance, cause: Tombstone['cause']): void {
-    if (!maintenance?.isNamed || holdersOf(drainAfterRemoval(maintenance)).includes('operator')) return;
+  #endNamedDrain({ registration, maintenance }: Instance, cause: Tombstone['cause'], reason?: string): void {
+    if (!maintenance?.isNamed) return;
     const workers = this.#beside(registration);
     if (workers.some((each) => each.maintenance?.isNamed)) return;
-    if (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) return;
-    for (const each of workers)
-      if (holdersOf(each.maintenance).includes('operator')) this.#store(each, without(each.maintenance, 'operator'));
+    const isProcess = this.#processOf(registration) !== undefined;
+    const lasts =
+      holdersOf(drainAfterRemoval(maintenance)).includes('operator') ||
+      (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) ||
+      (isProcess && readReason(reason)?.kind === 'replaced-by-new-id');
+    const sharing = workers.filter((each) => holdersOf(each.maintenance).includes('operator'));
+    if (!lasts) for (const each of sharing) this.#store(each, without(each.maintenance, 'operator'));
+    else if (isProcess) this.#markAsNamed(sharing.at(-1));
+  }
+
+  /** No read shows the mark, so this takes no revision. */
+  #markAsNamed(heir: Instance | undefined): void {
+    if (!heir?.maintenance) return;
+    this.#catalog.replace(heir, { ...heir, maintenance: storedMaintenance({ ...heir.maintenance, isNamed: true }) });
   }
 
   /** Ends the drains that wait for a sign of life. */

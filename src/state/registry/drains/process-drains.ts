@@ -15,6 +15,8 @@ const sharedMaintenanceNote = 'another id of this process is in maintenance';
 
 const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean => holdersOf(maintenance).includes(holder);
 
+const isNamed = ({ maintenance }: Instance): boolean => maintenance?.isNamed === true;
+
 /** Whether `one` was first registered before `other`. A later registration of the same id keeps that time. */
 export function isOlder(one: Instance, other: Instance): boolean {
   return (one.registeredAtMs - other.registeredAtMs || one.leaseId - other.leaseId) < 0;
@@ -40,16 +42,19 @@ export function resumesMaintenance({ registration, checks: [ofAgent] = [] }: Ins
 
 /**
  * Returns the part of a drain that a new id takes from the other ids of its process. Consul's maintenance is no such part:
- * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once.
+ * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once. A drain from before
+ * `processesLevel` is none either, because it was meant for one id. Such a drain has no named id, and its run has no server.
  */
 export function drainForNewId(own: Instance['maintenance'], others: readonly Instance[]): Instance['maintenance'] {
-  const drain = (others.find((each) => isHeldBy(each, 'restart')) ?? others[0])?.maintenance;
-  const isParked = others.every((each) => isHeldBy(each, 'operator'));
+  const restarting = others.find(({ maintenance }) => maintenance?.run?.server);
+  const named = others.find(isNamed);
+  const isParked = named !== undefined && others.every((each) => isHeldBy(each, 'operator'));
+  const drain = (restarting ?? named)?.maintenance;
   const holders = holdersOf(drain).filter(
-    (each) => (each === 'restart' || (each === 'operator' && isParked)) && !holdersOf(own).includes(each),
+    (each) =>
+      ((each === 'restart' && restarting) || (each === 'operator' && isParked)) && !holdersOf(own).includes(each),
   );
-  // The new id counts as named, so that the drain outlasts the removal of the earlier ids.
-  return drain && heldOnlyBy({ ...withoutSharedNote(drain), isNamed: true }, holders);
+  return drain && heldOnlyBy({ ...withoutSharedNote(drain), isNamed: undefined }, holders);
 }
 
 /**

@@ -67,15 +67,17 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     expect(machine.drained).toBe('');
   });
 
-  test('a plain drain ends when its id deregisters, unless a new id has taken it', () => {
+  test('a plain drain ends when its id deregisters, also for a new id', () => {
     const machine = new Programs(way).add('a1 a2 b1');
     machine.change('a2', drain);
     machine.stop('a2');
     expect(machine.add('a3').drained).toBe('');
     machine.change('a3', drain);
     machine.add('a4');
-    for (const id of ['a3', 'a1']) machine.stop(id);
-    expect(machine.drained).toBe('a4');
+    machine.stop('a1');
+    expect(machine.drained).toBe('a3 a4');
+    machine.stop('a3');
+    expect(machine.drained).toBe('');
   });
 
   test('a maintenance covers all ids until the last one ends', () => {

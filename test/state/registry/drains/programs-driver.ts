@@ -53,8 +53,8 @@ export class Programs extends DrainDriver {
     this.apply({ type: 'register', registration: this.#registrationOf(id, variant), validateDependencies: false });
   }
 
-  stop(id: string): void {
-    this.apply({ type: 'deregister', name: 'web', id: keyOf(id), leaseId: null });
+  stop(id: string, reason?: string): void {
+    this.apply({ type: 'deregister', name: 'web', id: keyOf(id), leaseId: null, ...(reason && { reason }) });
   }
 
   change(id: string, update: Parameters<DrainDriver['set']>[1]): string {

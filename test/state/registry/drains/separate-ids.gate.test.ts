@@ -1,7 +1,10 @@
 /** The ids that must keep their traffic, although they share an address with a drained one. */
 
 import { describe, expect, test } from 'vitest';
-import { Programs, undo, type Way } from './programs-driver.ts';
+import { writeReason } from '../../../../src/shared/model/causes/recorded-reasons.ts';
+import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
+import { endOf, ofRun } from './drain-driver.ts';
+import { drain, Programs, undo, type Way } from './programs-driver.ts';
 
 const ways: Way[] = ['an agent', 'a member'];
 
@@ -31,6 +34,43 @@ describe.each(ways)('a maintenance at %s', (way) => {
     const machine = new Programs(way).add('a1 a2 a3 b1');
     machine.maintain('a3', true);
     machine.change('a2', undo);
+    expect(machine.drained).toBe('a1 a3');
+  });
+});
+
+describe.each(ways)('a new id at %s', (way) => {
+  test.each([
+    ['an operator', drain],
+    ['a restart', ofRun('r')],
+  ])('takes no drain that %s gave to a stale id alone, at the former level', (_title, update) => {
+    const machine = new Programs(way, processesLevel - 1).add('a1 a2 b1');
+    machine.change('a1', update);
+    machine.apply({ type: 'open-term', term: 2, coldStart: false, featureLevel: processesLevel });
+    machine.stop('a2');
+    expect(machine.add('a3').drained).toBe('a1');
+  });
+
+  test('takes the drain of the only id, until that id deregisters', () => {
+    const machine = new Programs(way).add('a1 b1');
+    machine.change('a1', drain);
+    expect(machine.add('a2').drained).toBe('a1 a2');
+    machine.stop('a1');
+    expect(machine.drained).toBe('');
+  });
+
+  test('keeps the drain of an id that it replaces', () => {
+    const machine = new Programs(way).add('a1 b1');
+    machine.change('a1', drain);
+    machine.add('a2').stop('a1', writeReason({ kind: 'replaced-by-new-id' }));
+    expect(machine.add('a3').drained).toBe('a2 a3');
+  });
+
+  test('keeps a drain from before its restart, although the named id has deregistered', () => {
+    const machine = new Programs(way).add('a1 a2 b1');
+    machine.change('a2', drain);
+    machine.change('a2', ofRun('r'));
+    machine.stop('a2');
+    machine.add('a3').change('a2', endOf('r'));
     expect(machine.drained).toBe('a1 a3');
   });
 });
