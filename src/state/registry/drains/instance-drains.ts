@@ -27,8 +27,10 @@ import {
   afterSharedMaintenance,
   drainForNewId,
   findOtherIds,
+  hasJoinedRun,
   isOlder,
   resumesMaintenance,
+  withoutCopiedDrains,
   withoutSharedMaintenance,
   withSharedMaintenance,
 } from './process-drains.ts';
@@ -289,7 +291,8 @@ export class InstanceDrains {
     const listed = registration.compat
       ? maintenanceAfterRegistration(registration, before, this.#catalog, this.#tombstones, this.#host)
       : before?.maintenance;
-    if (before && !holdersOf(listed).includes('successor')) return listed;
+    if (before && !holdersOf(listed).includes('successor'))
+      return this.#changesProcess(before, registration) ? this.#regroup(before, registration, listed) : listed;
     const tombstone = this.#tombstones.find(registration.name, registration.id);
     const own = before
       ? without(listed, 'successor')
@@ -300,6 +303,24 @@ export class InstanceDrains {
     const predecessors = holdersOf(joined).includes('restart') ? [] : this.#restartingAt(registration);
     for (const each of predecessors) this.#retire(each);
     return predecessors.length > 0 ? withDrain(own, drainAfterRemoval(predecessors[0]?.settings)) : joined;
+  }
+
+  /** Whether a listed id moves to another process, as when it adds a check. That matters only if there is any drain. */
+  #changesProcess(before: Instance, registration: Registration): boolean {
+    if (!registration.compat || !this.#catalog.service(registration.name)?.draining) return false;
+    return this.#processOf(before.registration) !== this.#processOf(registration);
+  }
+
+  /** Ends the drains that an id and its former process have copied from each other, and gives it that of its new process. */
+  #regroup(before: Instance, registration: Registration, listed: Instance['maintenance']): Instance['maintenance'] {
+    const former = this.#otherIdsOf(before.registration);
+    for (const each of former) {
+      const stored = withoutCopiedDrains(each, [before], former);
+      if (stored !== each.maintenance) this.#store(each, stored);
+    }
+    const kept = withoutCopiedDrains({ ...before, maintenance: listed }, former, this.#otherIdsOf(registration));
+    const own = hasJoinedRun(before, former) ? without(kept, 'restart') : kept;
+    return own?.draining ? own : this.#asIdOfProcess(registration, own);
   }
 
   /** A new id of a drained process drains too. This searches the service only if there is any drain. */

@@ -78,6 +78,28 @@ export function withoutSharedMaintenance(stored: Instance['maintenance']): Insta
   return stored && holdersOf(stored).includes('other-id') ? without(withoutSharedNote(stored), 'other-id') : stored;
 }
 
+/**
+ * Returns the settings of an id that has turned out to be another process, without the drains that it has only copied.
+ * @param parted the ids that are no longer of its process
+ * @param staying the other ids that still are
+ */
+export function withoutCopiedDrains(
+  instance: Instance,
+  parted: readonly Instance[],
+  staying: readonly Instance[],
+): Instance['maintenance'] {
+  const stored = afterSharedMaintenance(instance, staying);
+  const isCopy = parted.some(isNamed) && ![instance, ...staying].some(isNamed) && isHeldBy(instance, 'operator');
+  return isCopy ? without(stored, 'operator') : stored;
+}
+
+/** Whether an id has got the drain of a restart only by registering beside one of these older ids. */
+export function hasJoinedRun(instance: Instance, others: readonly Instance[]): boolean {
+  const run = instance.maintenance?.run;
+  if (!run || instance.registeredAtMs <= run.startedAtMs) return false;
+  return others.some((each) => each.maintenance?.run?.id === run.id && isOlder(each, instance));
+}
+
 function withoutSharedNote<Stored extends { readonly note?: string | undefined }>(stored: Stored): Stored {
   return stored.note === sharedMaintenanceNote ? { ...stored, note: undefined } : stored;
 }

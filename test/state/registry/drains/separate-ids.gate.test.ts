@@ -74,3 +74,36 @@ describe.each(ways)('a new id at %s', (way) => {
     expect(machine.drained).toBe('a1 a3');
   });
 });
+
+describe.each(ways)('an id that adds its check with a second request at %s', (way) => {
+  const probing = (port: number) => ({ check: `http://localhost:${port}/`, isMarked: true });
+
+  test.each([
+    ['an operator', drain],
+    ['a restart', ofRun('r')],
+  ])('returns the drain that %s has given to its neighbour', (_title, update) => {
+    const machine = new Programs(way).add('a1 b1');
+    machine.change('a1', update);
+    expect(machine.add('a2').drained).toBe('a1 a2');
+    expect(machine.add('a2', probing(8002)).drained).toBe('a1');
+  });
+
+  test.each(['a1', 'a2'])('ends a shared drain and a shared maintenance, if it is %s', (id) => {
+    const machine = new Programs(way).add('a1 a2 b1');
+    machine.change('a2', drain);
+    machine.maintain('a2', true);
+    expect(machine.add(id, probing(8002)).drained).toBe('a2');
+  });
+
+  test('keeps a drain of its own', () => {
+    const machine = new Programs(way).add('a1 a2 b1');
+    for (const id of ['a1', 'a2']) machine.change(id, drain);
+    expect(machine.add('a2', probing(8002)).drained).toBe('a1 a2');
+  });
+
+  test('gets the drain of the process to which it turns out to belong', () => {
+    const machine = new Programs(way).add('a1', probing(8001)).add('b1');
+    machine.change('a1', drain);
+    expect(machine.add('a2').add('a2', probing(8001)).drained).toBe('a1 a2');
+  });
+});
