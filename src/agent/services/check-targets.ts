@@ -1,15 +1,28 @@
 /**
- * The members take the ids of a service at one address for one process, unless their checks have different targets, as behind
- * a proxy on the host. Only the agent knows those targets, so it tells the members when they differ.
+ * The members take the ids of a service at one address for one process, unless something tells them apart, such as checks of
+ * different targets behind a proxy on the host. Only the agent knows that, so it tells the members when its ids differ.
  */
 
+import { isLoopback } from '../../shared/base/loopback.ts';
 import { hashOf } from '../../shared/model/consul/native-names.ts';
+import { describeTarget } from '../../shared/model/drains/processes.ts';
+import { endpointOf } from '../../shared/model/endpoints.ts';
 import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
-import type { OwnedService } from './definitions.ts';
+import type { OwnedCheck, OwnedService } from './definitions.ts';
 import { placeOf } from './earlier-ids.ts';
 import type { Inventory } from './inventory.ts';
+import { comesFrom } from './origins.ts';
+import { hostOf } from './service-defaults.ts';
 
-/** Returns the field for an instance. It is absent unless another id at the same address has other targets. */
+/** What tells a service from the others at its address. */
+interface Traits {
+  /** The targets of its checks, or else an empty text. A file or a container leaves no earlier ids, so its service has its id here. */
+  readonly text: string;
+  /** Whether it is a program's service, and no check has another target than the registered address. */
+  readonly isPlain: boolean;
+}
+
+/** Returns the field for an instance. It is absent unless another id at the same address is another process. */
 export function describeTargets(
   inventory: Inventory,
   id: string,
@@ -20,14 +33,31 @@ export function describeTargets(
   const neighbours = inventory.record.services.filter(
     (each) => each.port === service.port && each !== service && each.name.toLowerCase() === service.name.toLowerCase(),
   );
-  const own = neighbours.length > 0 ? targetsOf(inventory, service) : '';
-  // A program can add its check with a second request, so a service without checks shows no difference.
+  if (neighbours.length === 0) return {};
+  const own = traitsOf(inventory, service, nodeAddress);
   const differs = (other: OwnedService) =>
-    placeOf(other, nodeAddress) === placeOf(service, nodeAddress) && ![own, ''].includes(targetsOf(inventory, other));
-  return own !== '' && neighbours.some(differs) ? { check_targets: hashOf(own) } : {};
+    placeOf(other, nodeAddress) === placeOf(service, nodeAddress) &&
+    areApart(own, traitsOf(inventory, other, nodeAddress));
+  return neighbours.some(differs) ? { check_targets: hashOf(own.text) } : {};
 }
 
-function targetsOf({ record }: Inventory, { id }: OwnedService): string {
-  const probed = record.checks.filter(({ serviceId, kind }) => serviceId === id && kind !== 'ttl');
-  return [...new Set(probed.map(({ args, options }) => JSON.stringify(args ?? options.target)))].sort().join();
+/** A program can add its check with a second request, so a service without checks resembles one whose own port is checked. */
+function areApart(one: Traits, other: Traits): boolean {
+  const mayLackItsCheck = one.isPlain && other.isPlain && (one.text === '' || other.text === '');
+  return one.text !== other.text && !mayLackItsCheck;
+}
+
+function traitsOf({ record }: Inventory, service: OwnedService, nodeAddress: string): Traits {
+  if (!comesFrom('program', service)) return { text: `id ${service.id}`, isPlain: false };
+  const probed = record.checks.filter(({ serviceId, kind }) => serviceId === service.id && kind !== 'ttl');
+  const targets = probed.map(({ args, options }) => JSON.stringify(args ?? describeTarget(options)));
+  const isPlain = probed.every((check) => probesOwnPort(check, service, nodeAddress));
+  return { text: [...new Set(targets)].sort().join(), isPlain };
+}
+
+function probesOwnPort({ options }: OwnedCheck, service: OwnedService, nodeAddress: string): boolean {
+  const endpoint = endpointOf(options.target);
+  return (
+    endpoint?.port === service.port && (isLoopback(endpoint.host) || endpoint.host === hostOf(service, nodeAddress))
+  );
 }

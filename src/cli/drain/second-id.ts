@@ -2,6 +2,7 @@
 
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/model/checks/checks.ts';
+import { maxNamedInstances } from '../../shared/model/drains/guard.ts';
 import { otherIdsOf } from '../../shared/model/drains/processes.ts';
 import { apartFrom, serverOf } from '../../shared/model/drains/servers.ts';
 import { endpointOf } from '../../shared/model/endpoints.ts';
@@ -70,10 +71,22 @@ function findSecondId(own: InstanceRecord, instances: readonly InstanceRecord[])
 const secondIdText = (own: InstanceRecord, other: InstanceRecord): string =>
   `${labelOf(other)} has the same address as ${labelOf(own)} and is not drained`;
 
-/** Returns the warning for a plain drain that has left a second id in use, and otherwise `null`. */
+/** Returns the warning for a plain drain that has left a second id in use or covers further ids, and otherwise `null`. */
 export function secondIdWarningOf(own: InstanceRecord, instances: readonly InstanceRecord[]): string | null {
   const other = findSecondId(own, instances) ?? otherIdsOf(own, instances).find(({ draining }) => !draining);
-  return other ? `${secondIdText(own, other)}. If both ids are one process, drain that id too` : null;
+  return other
+    ? `${secondIdText(own, other)}. If both ids are one process, drain that id too`
+    : describeSharedDrain(own, instances);
+}
+
+/** The records cannot show that the registry has joined these ids, so the text says only that they drain. */
+function describeSharedDrain(own: InstanceRecord, instances: readonly InstanceRecord[]): string | null {
+  const labels = findLookalikes(own, instances)
+    .filter(({ draining }) => draining)
+    .map(labelOf);
+  if (labels.length === 0) return null;
+  const more = labels.length > maxNamedInstances ? `, and ${labels.length - maxNamedInstances} more` : '';
+  return `other ids at the address of ${labelOf(own)} are draining too: ${labels.slice(0, maxNamedInstances).join(', ')}${more}`;
 }
 
 /** @throws CommandError if the process of `own` may keep its traffic under another id */

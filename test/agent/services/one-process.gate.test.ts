@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { type Secured, startSecured } from '../../server/security/secured.ts';
-import { TestHost } from './test-host.ts';
+import { inFile, TestHost } from './test-host.ts';
 
 let member: Secured;
 
@@ -49,4 +49,32 @@ test('a maintenance covers the earlier id, although the agent keeps sending that
   expect(await passingIds(host, 'orders')).toEqual(['current', 'earlier', 'other']);
   const writes = host.sent.filter(({ path }) => path === hostedPath);
   expect(writes.filter(({ body }) => 'check_targets' in Object(body))).toEqual([]);
+});
+
+const probing = (HTTP: string, more = {}) => ({ Check: { HTTP, Interval: '10s', Status: 'passing', ...more } });
+const ofVhost = (name: string) => probing('http://localhost/', { Header: { host: [name] } });
+
+test.each([
+  ['vhosts', ofVhost('blue'), ofVhost('green'), ['older']],
+  ['one-vhost', ofVhost('blue'), ofVhost('blue'), []],
+  ['unchecked-newer', probing('http://localhost:8001/'), {}, ['older']],
+  ['unchecked-older', {}, probing('http://localhost:8001/'), ['older']],
+  ['check-of-own-port', probing('http://localhost/'), {}, []],
+])('a maintenance covers the older id only if nothing tells it apart: %s', async (Name, older, newer, passing) => {
+  const host = await hostWith(Name, {});
+  await host.put('service/register', { Name, ID: 'older', Port: 80, ...older });
+  await host.put('service/register', { Name, ID: 'newer', Port: 80, ...newer });
+  await host.put('service/maintenance/newer?enable=true');
+  expect(await passingIds(host, Name)).toEqual(passing);
+});
+
+test('a service from a file is no earlier id', async () => {
+  const services = ['v1', 'v2'].map((ID) => inFile({ Name: 'filed', ID, Port: 80 }));
+  const host = await new TestHost(member, { services }).start();
+  await host.settle();
+  await host.put('service/register', { Name: 'filed', ID: 'program', Port: 80 });
+  await host.put('service/maintenance/program?enable=true');
+  expect(await passingIds(host, 'filed')).toEqual(['v1', 'v2']);
+  await host.put('service/maintenance/v2?enable=true');
+  expect(await passingIds(host, 'filed')).toEqual(['v1']);
 });

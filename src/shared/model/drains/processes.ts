@@ -4,7 +4,7 @@
  * and they drain together. The state machine uses this rule, so a change needs a feature level.
  */
 
-import { isProbed } from '../checks/checks.ts';
+import { type Check, isProbed } from '../checks/checks.ts';
 import { consulNameOf } from '../consul/spellings.ts';
 import { unpackRegistration } from '../instance-header.ts';
 import { checkTargetsKey, ttlCheckTimeout } from '../nodes/hosted.ts';
@@ -34,11 +34,17 @@ export function processOf(instance: Described): string | undefined {
   return site ? JSON.stringify([isRecord ? instance.consul_name : consulNameOf(instance), site, evidence]) : undefined;
 }
 
+/** Returns the target of a check with its header `Host`, by which a proxy can choose between processes. */
+export function describeTarget({ target, headers = {} }: Pick<Check, 'target' | 'headers'>): string {
+  const [, host] = Object.entries(headers).find(([name]) => name.toLowerCase() === 'host') ?? [];
+  return host === undefined ? target : `${target} ${host.toLowerCase()}`;
+}
+
 function evidenceInRegistration({ compat, checks = [], metadata }: Registration): Evidence | undefined {
   const node = compat?.consul.agent.toLowerCase();
   if (!compat || !node) return undefined;
   if (!compat.consul.hosted)
-    return checks.every(isProbed) ? [node, [...new Set(checks.map(({ target }) => target))].sort()] : undefined;
+    return checks.every(isProbed) ? [node, [...new Set(checks.map(describeTarget))].sort()] : undefined;
   // The program or its container engine renews a TTL check, which so belongs to one process.
   const hasOwnHeartbeats = compat.consul.checks.some(({ kind, ofNode }) => kind === 'ttl' && !ofNode);
   return hasOwnHeartbeats ? undefined : [node, metadata[checkTargetsKey]];

@@ -73,7 +73,8 @@ export interface HostedInstance {
   readonly checks: readonly HostedCheck[];
   /**
    * A hash of the targets of the service's checks, which the members do not see otherwise. The agent sends it only if its
-   * instances of this service at this address have different targets, as behind a proxy, and so are different processes.
+   * instances of this service at this address are different processes, as behind a proxy. For a service from a file or a
+   * container, it is a hash of the id.
    */
   readonly check_targets?: string | undefined;
   /**

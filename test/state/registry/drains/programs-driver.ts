@@ -22,6 +22,8 @@ export interface Variant {
   readonly Meta?: Readonly<Record<string, string>>;
   /** The target of an HTTP check, or `ttl`. */
   readonly check?: string;
+  /** The header `Host` of that check. Only a member sees it. */
+  readonly vhost?: string;
   /** Whether the agent has other targets at this address. */
   readonly isMarked?: boolean;
   readonly status?: HostedCheck['status'];
@@ -76,7 +78,10 @@ export class Programs extends DrainDriver {
     return drained.map((each) => each.registration.compat?.consul.id).join(' ');
   }
 
-  #registrationOf(id: string, { check, isMarked, status = 'passing', maintenance, ...given }: Variant): Registration {
+  #registrationOf(
+    id: string,
+    { check, vhost, isMarked, status = 'passing', maintenance, ...given }: Variant,
+  ): Registration {
     const node = { name: id.charAt(0), address: `192.0.2.${id.charCodeAt(0) - 96}`, meta: {}, version: '1.0.0' };
     const service = { Name: 'web', ID: id, Port: 80, ...given, Meta: { min_up: '1', ...given.Meta } };
     if (this.#way === 'an agent') {
@@ -89,7 +94,8 @@ export class Programs extends DrainDriver {
       const { name, version, interfaces, metadata } = body;
       return { name, id: body.id, version, interfaces, metadata, ...own, permanent: true };
     }
-    const Check = check && { Status: status, ...(check === 'ttl' ? { TTL: '10s' } : { HTTP: check, Interval: '1s' }) };
+    const probe = { HTTP: check, Interval: '1s', ...(vhost && { Header: { Host: [vhost] } }) };
+    const Check = check && { Status: status, ...(check === 'ttl' ? { TTL: '10s' } : probe) };
     const { body, compat } = toRegistration(parseService({ ...service, Check }, node.name, node.address));
     const { interfaces, metadata } = body;
     const plain = { ...registration('web', body.id), interfaces, metadata };

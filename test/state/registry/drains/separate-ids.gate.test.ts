@@ -107,3 +107,9 @@ describe.each(ways)('an id that adds its check with a second request at %s', (wa
     expect(machine.add('a2').add('a2', probing(8001)).drained).toBe('a1 a2');
   });
 });
+
+test('a member tells ids apart by the header Host of their checks', () => {
+  const [blue, green] = ['blue', 'green'].map((vhost) => ({ check: 'http://localhost/', vhost }));
+  const machine = new Programs('a member').add('a1 a2', blue).add('a3', green);
+  expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1 a2']);
+});
