@@ -101,6 +101,7 @@ function renderStatus(
   { overview, sources, ageMs, refusal }: ServicesStatus,
   colour: boolean,
   environment: string | undefined,
+  hasPreviewNotes: boolean,
 ): string {
   const outside = whyOutside(status);
   if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
@@ -115,7 +116,9 @@ function renderStatus(
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const problem = problemTextOf(status);
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
-  const services = overview ? `${renderOverview(overview, colour, environment)}${renderGap(overview)}` : '';
+  const services = overview
+    ? `${renderOverview(overview, colour, environment, hasPreviewNotes)}${renderGap(overview)}`
+    : '';
   const region =
     status.datacenter && sources.some(({ remote }) => remote) ? `, region ${printable(status.datacenter)}` : '';
   const level = `feature level ${status.feature_level}${region}`;
@@ -224,7 +227,9 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   const notes = preview_notes
     ?.map(({ text }) => `${paint(printable(withLocalTimes(text)), 'red', io.colour)}\n`)
     .join('');
-  io.write(data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour, environment));
+  io.write(
+    data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour, environment, Boolean(notes)),
+  );
   if (services.refusal) io.writeError(`note: this shows no problems and no services. ${printable(services.refusal)}\n`);
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.

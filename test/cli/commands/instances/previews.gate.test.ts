@@ -189,3 +189,18 @@ test('the clean-up of a preview tells a script, too, that no instance has matche
   const outcome = await run(['deregister', '--environment', preview, '--all', '--url', registry.url]);
   expect(outcome).toEqual({ code: 0, out: '', err: `No instance is registered in ${preview}.\n` });
 });
+
+test('status of a preview ends with an all-clear only if it has reported no problem', async () => {
+  const { registry, start, stop } = await startStaging();
+  const readEnd = async () => {
+    const { code, out } = await run(['status', '--environment', preview, '--url', registry.url]);
+    return [code, out.trim().split('\n').at(-1)];
+  };
+  await start('billing', preview);
+  expect(await readEnd()).toEqual([0, expect.stringContaining(`no service needs attention in ${preview}`)]);
+  await stop('billing', preview, 3);
+  expect(await readEnd()).toEqual([
+    0,
+    expect.stringMatching(/ up in all environments, but pr-12-on-staging has the problems/),
+  ]);
+});
