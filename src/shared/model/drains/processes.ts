@@ -42,7 +42,8 @@ export function describeTarget({ target, headers = {} }: Pick<Check, 'target' | 
 
 function evidenceInRegistration({ compat, checks = [], metadata }: Registration): Evidence | undefined {
   const node = compat?.consul.agent.toLowerCase();
-  if (!compat || !node) return undefined;
+  // An operator writes the services of an external node, so none of them is the earlier id of a program.
+  if (!compat || !node || compat.consul.external) return undefined;
   if (!compat.consul.hosted)
     return checks.every(isProbed) ? [node, [...new Set(checks.map(describeTarget))].sort()] : undefined;
   // The program or its container engine renews a TTL check, which so belongs to one process.

@@ -26,6 +26,8 @@ export interface Variant {
   readonly vhost?: string;
   /** Whether the agent has other targets at this address. */
   readonly isMarked?: boolean;
+  /** Whether the id comes from `catalog/register`, which only a member has. */
+  readonly isExternal?: boolean;
   readonly status?: HostedCheck['status'];
   readonly maintenance?: string;
 }
@@ -80,7 +82,7 @@ export class Programs extends DrainDriver {
 
   #registrationOf(
     id: string,
-    { check, vhost, isMarked, status = 'passing', maintenance, ...given }: Variant,
+    { check, vhost, isMarked, isExternal, status = 'passing', maintenance, ...given }: Variant,
   ): Registration {
     const node = { name: id.charAt(0), address: `192.0.2.${id.charCodeAt(0) - 96}`, meta: {}, version: '1.0.0' };
     const service = { Name: 'web', ID: id, Port: 80, ...given, Meta: { min_up: '1', ...given.Meta } };
@@ -103,7 +105,7 @@ export class Programs extends DrainDriver {
       ...plain,
       ...(check && { checks: completeChecks(body.checks ?? [], interfaces, plain.ttl) }),
       permanent: true,
-      compat,
+      compat: isExternal ? { consul: { ...compat.consul, external: { meta: {} } } } : compat,
     };
   }
 }

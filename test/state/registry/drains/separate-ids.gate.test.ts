@@ -113,3 +113,8 @@ test('a member tells ids apart by the header Host of their checks', () => {
   const machine = new Programs('a member').add('a1 a2', blue).add('a3', green);
   expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1 a2']);
 });
+
+test('the services of an external node stay apart', () => {
+  const machine = new Programs('a member').add('a1 a2', { isExternal: true });
+  expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1']);
+});
