@@ -13,7 +13,7 @@ import type { Elections } from './locks/elections.ts';
 import type { Tombstones } from './memories.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
 
-/** From this feature level on, a preview cannot keep an id from another environment, or hold up the drain of a node. */
+/** This feature level stops a preview from keeping the id of another environment, and from holding up a node's drain. */
 export const yieldingPreviewsLevel = 15;
 
 /** The history gives this reason for the removal of a preview's instance that has lost its id. */

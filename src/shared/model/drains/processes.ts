@@ -14,7 +14,7 @@ import type { InstanceRecord, Registration } from '../records.ts';
 import { addressOf, siteOf } from './addresses.ts';
 import { type Listed, locatedOf, serverOf } from './servers.ts';
 
-/** From this feature level on, the ids of one process count once and drain together. */
+/** This feature level makes the ids of one process count once and drain together. */
 export const processesLevel = 15;
 
 type Described = Registration | InstanceRecord;
