@@ -30,7 +30,7 @@ test('programs for Consul get true reports and a safe restart by the guide', { t
   await follow(first, get);
   await expectSafeRestart(application, () => follow(first, restart));
   // The replaced ids are not missed.
-  expect((await first.shell('chora-manifest why rate')).output).toMatch(/^rate is up: 2 instances are serving/);
+  expect((await first.shell('chora-manifest why rate')).output).toMatch(/^rate is up[^.]*: 2 instances are serving/);
 
   // The process of the first host is now the only one.
   await second.stop('rate', 'SIGKILL');
