@@ -17,12 +17,14 @@ describeInBrowser('the causes in the web UI', () => {
   });
 
   it('let the user retire a crashed service, but not in its first ten minutes', async () => {
-    await using registry = await startWith(instancesOf('billing', 1));
+    // A real registry always lists its members. An empty one stops advancing the time of its log after ten minutes.
+    const bystander = { name: 'db', version: '1.0.0', interfaces: { SQL: 'db.example:5432' }, permanent: true };
+    await using registry = await startWith([...instancesOf('billing', 1), bystander]);
     await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.locator('.why.lasting').waitFor();
     expect(await page.locator('main').textContent()).not.toContain('expect');
-    await registry.advance(600_000);
+    await registry.advance(610_000);
     await page.reload();
     await page.getByRole('button', { name: 'Set expected number' }).click();
     await page.getByRole('button', { name: 'Retire' }).click();
