@@ -6,7 +6,6 @@ import unittest
 from typing import Dict, Optional
 from unittest import mock
 
-import support  # noqa: F401
 from support.fake_registry import FakeRegistry
 
 from chora_manifest_client import ManifestClient, ValidationError
