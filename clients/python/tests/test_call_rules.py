@@ -257,7 +257,7 @@ class Lookups(unittest.TestCase):
 
     def test_only_the_location_of_an_accepted_request_stays_with_a_drained_instance(self) -> None:
         target = self.begin().target
-        with mock.patch.object(target, "record", {**target.record, "draining": True}):
+        with mock.patch.object(target, "record", dict(target.record, draining=True)):
             for status in (202, 303):
                 self.redirect(target, f"/jobs/{status}", status)
             reached = {status: self.reached(f"{target.address}/jobs/{status}", 200) for status in (202, 303)}
