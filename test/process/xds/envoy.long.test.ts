@@ -88,8 +88,8 @@ describe.skipIf(lacksEnvoy)('Envoy', () => {
     const mistaken = documented.bootstrap.replace('web#REST', 'web');
     for (const given of ['8512', '8522']) await start(mistaken.replace(/85\d2/g, given));
     const membersWithWarning = async () => {
-      const { findings } = (await call(url, 'GET', '/v1/cluster')).body;
-      return (findings as Finding[]).find(({ message }) => message === documented.warning)?.members;
+      const { xds_omissions = [] } = (await call(url, 'GET', '/v1/cluster')).body;
+      return (xds_omissions as Finding[]).find(({ message }) => message === documented.warning)?.members;
     };
     await expect.poll(membersWithWarning, { timeout: timeoutMs }).toEqual(['node-2', 'node-3']);
     // A busy machine can cause other findings, and then doctor fails.
