@@ -8,7 +8,8 @@ import type { Verdict } from './verdict.ts';
  */
 export type ServiceHealth = Status | 'missing';
 
-export interface ServiceNode {
+/** A service in the dependency graph, as the catalog counts it. */
+export interface CatalogNode {
   readonly name: string;
   readonly status: ServiceHealth;
   readonly instances: number;
@@ -16,6 +17,10 @@ export interface ServiceNode {
   readonly instances_unhealthy: number;
   /** The sorted names of the services that any of the counted instances depends on. */
   readonly dependencies: readonly string[];
+}
+
+/** A service in the dependency graph, with the verdict that a member adds. */
+export interface ServiceNode extends CatalogNode {
   /** Whether the service is up. Members of earlier releases omit it. */
   readonly verdict?: Verdict | undefined;
 }

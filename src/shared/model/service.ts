@@ -212,7 +212,7 @@ export interface CatalogQuery extends CatalogConditions {
 }
 
 /** Summarises the instances of one service, and counts them by status. All lists are sorted. */
-export interface ServiceSummary {
+export interface CatalogSummary {
   readonly name: string;
   /** The status is `up` if at least one instance is up. */
   readonly status: Status;
@@ -239,6 +239,10 @@ export interface ServiceSummary {
    * which the member started.
    */
   readonly changed_at: string | null;
+}
+
+/** The catalog's summary of a service, with the verdict that a member adds. */
+export interface ServiceSummary extends CatalogSummary {
   /** Whether the service is up. It is absent for the copies of another region, and from members of earlier releases. */
   readonly verdict?: Verdict | undefined;
 }

@@ -17,13 +17,13 @@ import type { LazyList } from '../../../shared/base/lazy-list.ts';
 import { inOneGo, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { lowerBound, SortedKeys } from '../../../shared/base/sorted-keys.ts';
 import { mayLookUp } from '../../../shared/model/access/read-limits.ts';
-import type { ServiceNode } from '../../../shared/model/dependencies.ts';
+import type { CatalogNode } from '../../../shared/model/dependencies.ts';
 import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
 import { unpackRegistration } from '../../../shared/model/instance-header.ts';
 import type { Instance } from '../../../shared/model/machine.ts';
 import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
 import type { QueryableStatus, Registration } from '../../../shared/model/records.ts';
-import type { CatalogQuery, InstanceFilter, InstanceKey, ServiceSummary } from '../../../shared/model/service.ts';
+import type { CatalogQuery, InstanceFilter, InstanceKey, CatalogSummary } from '../../../shared/model/service.ts';
 import { estimateCatalogMemory } from '../../../shared/model/stored/memory-estimate.ts';
 import { hidesAny, showsShared, type Visibility, type VisibleFilter } from '../../../shared/model/visibility.ts';
 import { CheckedInstances } from './checked-instances.ts';
@@ -55,7 +55,7 @@ export interface StatusCounts {
 
 /** A page of services. */
 export interface ServicesSelection {
-  readonly services: readonly ServiceSummary[];
+  readonly services: readonly CatalogSummary[];
   /** The number of matching services on all pages. */
   readonly total: number;
   readonly hasMore: boolean;
@@ -260,7 +260,7 @@ export class Catalog {
   /**
    * Returns each service's node of the dependency graph, sorted by name. A node stays the same object until it changes.
    */
-  nodes(): readonly ServiceNode[] {
+  nodes(): readonly CatalogNode[] {
     return [...this.#inOrder({})].map((service) => service.node());
   }
 

@@ -1,12 +1,12 @@
 import { type LazyList, mapped } from '../../../shared/base/lazy-list.ts';
 import { canHaveSpellings } from '../../../shared/model/consul/spellings.ts';
-import type { ServiceNode } from '../../../shared/model/dependencies.ts';
+import type { CatalogNode } from '../../../shared/model/dependencies.ts';
 import { minUpOf } from '../../../shared/model/drains/guard.ts';
 import { isFurther, isPreview } from '../../../shared/model/environment-names.ts';
 import { type InstanceHeader, interfaceTypesOf } from '../../../shared/model/instance-header.ts';
 import type { Instance } from '../../../shared/model/machine.ts';
 import { assumedEnvironment, type Environment, type Status } from '../../../shared/model/records.ts';
-import type { CatalogConditions, ServiceSummary } from '../../../shared/model/service.ts';
+import type { CatalogConditions, CatalogSummary } from '../../../shared/model/service.ts';
 import type { Dependents } from './dependents.ts';
 import { IdOrder } from './id-order.ts';
 import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
@@ -83,10 +83,10 @@ export class ListedService implements Peers {
   /** The time of the last change, by the leader's wall clock; `null` until this process has applied a change. */
   #changedMs: number | null = null;
   #revision = 0;
-  #node: ServiceNode | null = null;
-  #summary: ServiceSummary | null = null;
+  #node: CatalogNode | null = null;
+  #summary: CatalogSummary | null = null;
   /** The cached result of the last `summaryIn` call. */
-  #part: { readonly of: ServiceSummary; readonly environment: string; readonly summary: ServiceSummary } | null = null;
+  #part: { readonly of: CatalogSummary; readonly environment: string; readonly summary: CatalogSummary } | null = null;
 
   constructor(name: string, parts: CatalogParts) {
     this.name = name;
@@ -390,13 +390,13 @@ export class ListedService implements Peers {
   }
 
   /** Returns the node that covers all instances of the service. It is the same object until its content changes. */
-  node(): ServiceNode {
+  node(): CatalogNode {
     this.#node ??= makeNode(this.name, this.#counts, this.#dependencies.some(maxDependencies));
     return this.#node;
   }
 
   /** Returns the service's node of the dependency graph, which omits the previews. */
-  nodeOutsidePreviews(): ServiceNode {
+  nodeOutsidePreviews(): CatalogNode {
     const whole = this.node();
     if (this.sizeOutsidePreviews === this.size) return whole;
     const dependencies = whole.dependencies.filter((name) => this.#needs(name));
@@ -404,7 +404,7 @@ export class ListedService implements Peers {
   }
 
   /** Returns the node that covers only the instances of one environment. */
-  nodeIn(environment: Environment): ServiceNode {
+  nodeIn(environment: Environment): CatalogNode {
     const dependencies = new ValueCounts();
     for (const { metadata } of this.profiles())
       if (metadata.environment === environment) dependencies.change(metadata.dependencies ?? [], 1);
@@ -412,7 +412,7 @@ export class ListedService implements Peers {
   }
 
   /** Returns the service's summary. It is the same object until its content changes. */
-  summary(): ServiceSummary {
+  summary(): CatalogSummary {
     const dependents = this.#parts.dependents.countOf(this.name);
     if (this.#summary?.dependents !== dependents) {
       const versions = this.#versions.values(newestFirst);
@@ -431,7 +431,7 @@ export class ListedService implements Peers {
   }
 
   /** Works like `summary`, but limits the status, the versions and the counts to the instances of one environment. */
-  summaryIn(environment: string | undefined): ServiceSummary {
+  summaryIn(environment: string | undefined): CatalogSummary {
     const whole = this.summary();
     if (environment === undefined || this.sizeIn(environment) === this.size) return whole;
     if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;

@@ -1,13 +1,13 @@
 /** Turns the numbers of instances in each status into the fields that reads show for a service. */
 
-import type { ServiceNode } from '../../../shared/model/dependencies.ts';
+import type { CatalogNode } from '../../../shared/model/dependencies.ts';
 import type { Status } from '../../../shared/model/records.ts';
 
 export function makeNode(
   name: string,
   counts: Readonly<Record<Status, number>>,
   dependencies: readonly string[],
-): ServiceNode {
+): CatalogNode {
   const { up, unhealthy } = counts;
   return {
     name,
