@@ -101,7 +101,7 @@ export async function bundle(root: string, entry: string, plugins: Plugin[] = []
  */
 export async function bundleTestRegistry(root: string, entry: string, plugins: Plugin[]): Promise<void> {
   const directory = resolve(root, 'dist/testing');
-  const errors = '../shared/model/errors.js';
+  const errors = '../shared/replicated/errors.js';
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const ownModules: Plugin = {
     name: 'own-modules',

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import type { RegistryEvent } from '../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../src/shared/replicated/machine.ts';
 import { wholeEventOf } from '../src/state/registry/catalog/packed-events.ts';
 
 // A packed event has its values in private fields, so `toEqual` would find any two of them equal.

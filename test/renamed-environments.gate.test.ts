@@ -12,7 +12,7 @@ const files = {
   // Most tests use staging as their second environment.
   staging: [
     'test/server/api/selector/leader-of-production.gate.test.ts',
-    'test/shared/model/drains/guard.gate.test.ts',
+    'test/shared/replicated/drains/guard.gate.test.ts',
     'test/state/registry/drains/instance-drains.gate.test.ts',
     'test/projections/views/environments.gate.test.ts',
     'test/projections/views/verdict/states.gate.test.ts',

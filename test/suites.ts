@@ -26,7 +26,7 @@ export const isolated: readonly string[] = [
  */
 export const background: readonly string[] = [
   'test/linearizability/random-histories.gate.test.ts',
-  'test/shared/model/sources/source-puts.gate.test.ts',
+  'test/shared/replicated/sources/source-puts.gate.test.ts',
   'test/process/python-lint.gate.test.ts',
   'test/consensus/raft/fuzz.gate.test.ts',
   'test/consensus/raft/search/search.gate.test.ts',
@@ -56,7 +56,7 @@ export const onEachNode: readonly string[] = [
   'test/client/fake-timers.gate.test.ts',
   'test/client/serve/refusal.gate.test.ts',
   'test/client/serve/shutdown.gate.test.ts',
-  'test/shared/model/stored/logged-registration.gate.test.ts',
+  'test/shared/replicated/stored/logged-registration.gate.test.ts',
   'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
   'test/consensus/transport/peer-codec.test.ts',
   'test/consensus/transport/tls/peer-tls.gate.test.ts',

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { fillText } from './load/template.ts';
 import type { ManifestSystem } from './systems/manifest-system.ts';
 import { instancePath } from './workloads.ts';

@@ -4,9 +4,9 @@ import { MemoryFiles, memoryStorage } from '../../src/consensus/storage/memory-f
 import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import { Member } from '../../src/member/member.ts';
 import { systemClock, systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import type { RegistrationBody } from '../../src/shared/model/records.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../src/shared/replicated/records.ts';
 import { silentMetrics } from '../../test/harness/silent-metrics.ts';
 
 const environments = ['development', 'staging', 'production'] as const;

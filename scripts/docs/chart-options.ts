@@ -9,7 +9,7 @@ import {
   variableOf,
   variablesOfOthers,
 } from '../../src/server/config/option-table.ts';
-import { environmentProblem, furtherForms, spellings } from '../../src/shared/model/environment-names.ts';
+import { environmentProblem, furtherForms, spellings } from '../../src/shared/replicated/environment-names.ts';
 
 export const chartOptionsFile: string = fileURLToPath(
   new URL('../../deploy/chora-manifest/member-options.yaml', import.meta.url),

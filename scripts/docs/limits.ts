@@ -2,20 +2,8 @@ import { completeLimits } from '../../src/server/api/api-options.ts';
 import { maxNames } from '../../src/server/api/xds/stream.ts';
 import { maxFilterComparisons } from '../../src/shared/consul/filter.ts';
 import { maxFilterBytes } from '../../src/shared/listeners/request-head.ts';
-import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
 import { maxMissing } from '../../src/shared/model/dependencies.ts';
-import { maxEnvironmentCharacters } from '../../src/shared/model/environment-names.ts';
-import { maxFurtherEnvironments } from '../../src/shared/model/environment-refusals.ts';
-import {
-  defaultMaxKeys,
-  greatestMaxKeys,
-  maxKeyBytes,
-  maxOperationsPerTransaction,
-  maxValueBytes,
-} from '../../src/shared/model/keys/keys.ts';
-import { maxSessions } from '../../src/shared/model/keys/sessions.ts';
-import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/shared/model/locks/locks.ts';
-import { maxWeight } from '../../src/shared/model/maintenance.ts';
+import { defaultMaxKeys, greatestMaxKeys } from '../../src/shared/model/keys/key-service.ts';
 import { maxLimit } from '../../src/shared/model/queries/query-parameters.ts';
 import {
   maxMetadataConditions,
@@ -23,14 +11,23 @@ import {
   maxTags,
   maxWaitMs,
 } from '../../src/shared/model/queries/query-schemas.ts';
-import { maxChangeBytes, maxItemsPerChange, maxSources } from '../../src/shared/model/sources/sources.ts';
+import { maxChangeBytes } from '../../src/shared/model/sources/source-service.ts';
+import { maxIndexedValues } from '../../src/shared/model/validation/instance-requests.ts';
+import { maxSourceNameCharacters } from '../../src/shared/model/validation/source-requests.ts';
+import { maxReasonCharacters } from '../../src/shared/replicated/causes/reasons.ts';
+import { maxEnvironmentCharacters } from '../../src/shared/replicated/environment-names.ts';
+import { maxFurtherEnvironments } from '../../src/shared/replicated/environment-refusals.ts';
+import { maxKeyBytes, maxOperationsPerTransaction, maxValueBytes } from '../../src/shared/replicated/keys/keys.ts';
+import { maxSessions } from '../../src/shared/replicated/keys/sessions.ts';
+import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/shared/replicated/locks/locks.ts';
+import { maxWeight } from '../../src/shared/replicated/maintenance.ts';
+import { maxItemsPerChange, maxSources } from '../../src/shared/replicated/sources/sources.ts';
 import {
   maxDescriptionCharacters,
   maxIdCharacters,
   maxNameCharacters,
-} from '../../src/shared/model/validation/registration-schemas.ts';
-import { maxSourceNameCharacters } from '../../src/shared/model/validation/source-requests.ts';
-import { maxIndexedValues, maxRecordBytes } from '../../src/shared/model/validation/validation.ts';
+} from '../../src/shared/replicated/validation/registration-schemas.ts';
+import { maxRecordBytes } from '../../src/shared/replicated/validation/validation.ts';
 import { clusterJournalLimits } from '../../src/state/registry/journal/cluster-journal.ts';
 import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/state/registry/memories.ts';
 import { markdownTable } from './markdown.ts';

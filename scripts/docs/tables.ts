@@ -4,7 +4,7 @@ import { memberGauges } from '../../src/server/api/metrics/member-gauges.ts';
 import { PrometheusMetrics } from '../../src/server/api/metrics/metrics.ts';
 import { serviceGauges } from '../../src/server/api/metrics/service-metrics.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../src/server/config/option-table.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import { commandReference } from './commands.ts';
 import { limitsTable } from './limits.ts';
 import { markdownTable } from './markdown.ts';

@@ -1,14 +1,13 @@
 import {
-  type Condition,
   choiceOf,
   firstChoice,
   interfaceNames,
   never,
   type TrafficInterface,
-  type TrafficState,
   traffic,
   trafficInterfaces,
 } from '../../src/shared/model/traffic.ts';
+import type { Condition, TrafficState } from '../../src/shared/replicated/conditions.ts';
 import { markdownTable } from './markdown.ts';
 
 const stateNames: Readonly<Record<TrafficState, string>> = {

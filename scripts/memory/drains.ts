@@ -1,7 +1,7 @@
 /** This file fills a member with the drains of removed instances, and has the requests that drain single instances. */
 import { setTimeout } from 'node:timers/promises';
-import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
-import { maxIdCharacters, maxNameCharacters } from '../../src/shared/model/validation/registration-schemas.ts';
+import { maxReasonCharacters } from '../../src/shared/replicated/causes/reasons.ts';
+import { maxIdCharacters, maxNameCharacters } from '../../src/shared/replicated/validation/registration-schemas.ts';
 import { maxDrainedTombstones } from '../../src/state/registry/memories.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 import { grpcRequest, jsonRequest, largeService, type Topic, times } from './requests.ts';

@@ -1,5 +1,5 @@
 /** This file fills a member with the keys of Consul's API, and has the requests about them. */
-import { maxOperationsPerTransaction, maxValueBytes } from '../../src/shared/model/keys/keys.ts';
+import { maxOperationsPerTransaction, maxValueBytes } from '../../src/shared/replicated/keys/keys.ts';
 import { call } from '../../test/harness/rest.ts';
 import { jsonRequest, type Topic, times } from './requests.ts';
 

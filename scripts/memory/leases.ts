@@ -1,5 +1,5 @@
 /** This file fills a member with claims or sessions, until it refuses more. */
-import { claimTtl, maxClaimsPerLock, maxOwnerCharacters } from '../../src/shared/model/locks/locks.ts';
+import { claimTtl, maxClaimsPerLock, maxOwnerCharacters } from '../../src/shared/replicated/locks/locks.ts';
 import { call, type RestAnswer } from '../../test/harness/rest.ts';
 import { claimId, largeService } from './requests.ts';
 

@@ -1,8 +1,10 @@
 /** This file fills a member with the nodes of host agents, and has the requests about nodes. */
-import { maxReasonCharacters } from '../../src/shared/model/causes/reasons.ts';
-import { maxOutputBytes } from '../../src/shared/model/checks/checks.ts';
-import { type HostedInstance, hostedPath, maxHostedChecks } from '../../src/shared/model/nodes/hosted.ts';
-import type { HostNode } from '../../src/shared/model/nodes/nodes.ts';
+
+import { type HostedInstance, hostedPath } from '../../src/shared/model/nodes/hosted.ts';
+import type { HostNode } from '../../src/shared/model/nodes/node-records.ts';
+import { maxReasonCharacters } from '../../src/shared/replicated/causes/reasons.ts';
+import { maxOutputBytes } from '../../src/shared/replicated/checks/checks.ts';
+import { maxHostedChecks } from '../../src/shared/replicated/nodes/hosted-checks.ts';
 import { call } from '../../test/harness/rest.ts';
 import { dnsRequest } from './dns.ts';
 import { grpcRequest, jsonRequest, largeService, type Topic, times } from './requests.ts';

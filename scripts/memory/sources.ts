@@ -1,5 +1,6 @@
 /** This file fills a member with the instances of sources or with copies, and has the requests about both. */
-import { maxChangeBytes, maxItemsPerChange, maxSources } from '../../src/shared/model/sources/sources.ts';
+import { maxChangeBytes } from '../../src/shared/model/sources/source-service.ts';
+import { maxItemsPerChange, maxSources } from '../../src/shared/replicated/sources/sources.ts';
 import { call } from '../../test/harness/rest.ts';
 import { grpcRequest, jsonRequest, largeService, type Prepared, type Request, type Topic, times } from './requests.ts';
 

@@ -1,8 +1,8 @@
 /** Writes a log that reaches the limits of feature level 14: those of lost locks, of environments and of a small restart. */
 
 import { defaultMassRestartInstances } from '../../src/projections/history/history.ts';
-import { maxFurtherEnvironments } from '../../src/shared/model/environment-refusals.ts';
-import { maxSessionTextCharacters } from '../../src/shared/model/keys/sessions.ts';
+import { maxFurtherEnvironments } from '../../src/shared/replicated/environment-refusals.ts';
+import { maxSessionTextCharacters } from '../../src/shared/replicated/keys/sessions.ts';
 import { latestLevel } from '../../src/state/registry/levels.ts';
 import { LostLocks, maxLostLockBytes } from '../../src/state/registry/locks/lost-locks.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';

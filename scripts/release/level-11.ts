@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { ManifestClient } from '../../src/client/index.ts';
 import { hashOf } from '../../src/server/api/access/secrets.ts';
-import { maxInvitationSeconds } from '../../src/shared/model/validation/node-invitation-request.ts';
+import { maxInvitationSeconds } from '../../src/shared/replicated/validation/node-invitation-request.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 import { longTtl } from './steps.ts';

@@ -1,7 +1,7 @@
 import { newHostToken } from '../../src/cli/setup/enrolment.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
 import { hashOf } from '../../src/server/api/access/secrets.ts';
-import { leftOnPurpose } from '../../src/shared/model/nodes/departure.ts';
+import { leftOnPurpose } from '../../src/shared/replicated/nodes/departure.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 import { longTtl } from './steps.ts';

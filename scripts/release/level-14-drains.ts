@@ -2,8 +2,8 @@
 
 import { setTimeout } from 'node:timers/promises';
 import type { ManifestClient } from '../../src/client/index.ts';
-import { runLifeMs } from '../../src/shared/model/drains/runs.ts';
-import { serverKey } from '../../src/shared/model/drains/servers.ts';
+import { runLifeMs } from '../../src/shared/replicated/drains/runs.ts';
+import { serverKey } from '../../src/shared/replicated/drains/servers.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { registration } from '../../test/harness/rest.ts';
 import { longTtl, refused, until, untilUnhealthy } from './steps.ts';

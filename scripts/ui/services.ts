@@ -1,4 +1,4 @@
-import type { RegistrationBody } from '../../src/shared/model/records.ts';
+import type { RegistrationBody } from '../../src/shared/replicated/records.ts';
 
 /** Name, number of instances, version, interfaces (Rest, Grpc, Cli, Mcp), owner, dependencies. */
 const table = `

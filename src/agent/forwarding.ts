@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Endpoint } from '../shared/model/endpoints.ts';
+import type { Endpoint } from '../shared/replicated/endpoints.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
 import { Failover } from './forward/failover.ts';
 import { Forwarder } from './forward/forwarder.ts';

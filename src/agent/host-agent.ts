@@ -60,7 +60,7 @@ const fixedSettings = {
  * - `containers/` turns the labelled containers of Docker or Podman into services of the host.
  * - `memory/` caches responses, by the request and a hash of the caller's token.
  *
- * `src/shared/model/nodes/nodes.ts` says how the registry stores the host itself.
+ * `src/shared/replicated/nodes/nodes.ts` says how the registry stores the host itself.
  */
 export class HostAgent {
   /** Resolves when a caller of `agent/leave` has removed the node. */

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { isLoopback } from '../shared/base/loopback.ts';
 import { errorText } from '../shared/base/text/error-text.ts';
-import { endpointText } from '../shared/model/endpoints.ts';
+import { endpointText } from '../shared/replicated/endpoints.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { hasAddress } from './config/machine.ts';

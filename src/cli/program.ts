@@ -1,7 +1,7 @@
 import { type Command, CommanderError } from 'commander';
 import { version } from '../shared/base/runtime/version.ts';
 import { printableLines } from '../shared/base/text/printable.ts';
-import { RegistryError } from '../shared/model/errors.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
 import { OriginError } from '../sync/origin-error.ts';
 import { hintForUnknown } from './command-hints.ts';
 import { warningsAbout } from './options/option-warnings.ts';

@@ -1,6 +1,6 @@
 import { literalProblem, secretsIn } from '../shared/base/text/literal-text.ts';
 import { decodeSavedText } from '../shared/base/text/saved-text.ts';
-import { invalidParameter } from '../shared/model/errors.ts';
+import { invalidParameter } from '../shared/replicated/errors.ts';
 import { expiryCheck } from './calls/expiry-warnings.ts';
 import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';

@@ -1,35 +1,33 @@
 import type { Explanation, WhyQuery } from '../shared/model/causes/explanation.ts';
 import type { DependencyGraph } from '../shared/model/dependencies.ts';
-import type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../shared/model/drains/node-drains.ts';
-import { longName } from '../shared/model/environment-names.ts';
-import type { Expectation, ExpectationResult } from '../shared/model/expectation.ts';
+import type { NodeMaintenanceResult } from '../shared/model/drains/node-drains.ts';
 import type { HistoryPage, HistoryQuery } from '../shared/model/history.ts';
-import type { LockKey, LockRecord, LocksQuery } from '../shared/model/locks/locks.ts';
 import type { Overview, SearchHit } from '../shared/model/overview.ts';
 import { inOwnPreview } from '../shared/model/own-preview.ts';
 import { checkOnlyFilters, maxLimit } from '../shared/model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
-  Deregistration,
   DeregistrationResult,
-  Environment,
   HeartbeatResult,
+  MaintenanceResult,
+  WatchEvent,
+} from '../shared/model/results.ts';
+import type { ClusterWatchQuery, InstanceWatchQuery, ServiceSummary } from '../shared/model/service.ts';
+import type { NodeMaintenanceUpdate } from '../shared/replicated/drains/node-request.ts';
+import { longName } from '../shared/replicated/environment-names.ts';
+import type { Expectation, ExpectationResult } from '../shared/replicated/expectation.ts';
+import type { LockKey, LockRecord, LocksQuery } from '../shared/replicated/locks/locks.ts';
+import type { CatalogQuery, InstanceFilter } from '../shared/replicated/queries/catalog-queries.ts';
+import type {
+  Deregistration,
+  Environment,
   HeartbeatTarget,
   InstanceRecord,
   InstanceUpdate,
-  MaintenanceResult,
   MaintenanceUpdate,
   RegistrationBody,
   RegistrationResult,
-  WatchEvent,
-} from '../shared/model/records.ts';
-import type {
-  CatalogQuery,
-  ClusterWatchQuery,
-  InstanceFilter,
-  InstanceWatchQuery,
-  ServiceSummary,
-} from '../shared/model/service.ts';
+} from '../shared/replicated/records.ts';
 import { type ReportingClient, reportingClients } from './by-name/reporting-client.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';

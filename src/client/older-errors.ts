@@ -3,7 +3,7 @@
  * only file that may search it. For a new case, add an `ErrorProblem`.
  */
 
-import { invalidField, RegistryError } from '../shared/model/errors.ts';
+import { invalidField, RegistryError } from '../shared/replicated/errors.ts';
 
 export function isExpiredToken({ code, problem, message }: RegistryError): boolean {
   return problem === 'token_expired' || (code === 'unauthorized' && message.startsWith('The token expired at '));

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { Clock } from '../shared/base/clock.ts';
-import { RegistryError } from '../shared/model/errors.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
 import { memberInstance } from './context/members-service.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
 

@@ -11,7 +11,7 @@ import { isNewLearner, memberRoleOf } from '../member/membership/membership-keep
 import { isLoopback } from '../shared/base/loopback.ts';
 import { bestSource, interfaceAddresses } from '../shared/base/own-address.ts';
 import { removeCommand } from '../shared/model/advice/advice-text.ts';
-import { RegistryError } from '../shared/model/errors.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
 import type { Identity } from './api/access/identity.ts';
 import type { Invitation, InvitationRequest } from './api/api-options.ts';
 import { addressOf, isEveryInterface } from './config/addresses.ts';

@@ -1,5 +1,5 @@
 import type { Member } from '../member/member.ts';
-import { RegistryError } from '../shared/model/errors.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
 import type { OperatorService } from './api/api-options.ts';
 import { isEveryInterface } from './config/addresses.ts';
 import type { MemberOptions } from './config/options.ts';

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { names } from '../shared/model/advice/advice-text.ts';
 import { findingsOf, has } from '../shared/model/advice/findings.ts';
-import { RegistryError } from '../shared/model/errors.ts';
 import type { ClusterStatus } from '../shared/model/service.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
 import type { MemberOptions } from './config/options.ts';
 import { flagsForMoved, movingAway, renderFlags } from './member-files.ts';
 

@@ -1,4 +1,4 @@
-import { maxIdCharacters } from '../shared/model/validation/registration-schemas.ts';
+import { maxIdCharacters } from '../shared/replicated/validation/registration-schemas.ts';
 
 /**
  * Appends a hash to an id, and shortens the id so that both fit. Each origin keeps its own hash, because another id

@@ -1,8 +1,8 @@
 /** This file is the contract between an origin and the `SyncRunner`. `test/sync/contract.gate.test.ts` checks each origin. */
 
 import type { Facilities } from '../client/calls/facilities.ts';
-import type { InstanceKey } from '../shared/model/service.ts';
-import type { Omissions, SourceInstance } from '../shared/model/sources/sources.ts';
+import type { InstanceKey } from '../shared/replicated/queries/catalog-queries.ts';
+import type { Omissions, SourceInstance } from '../shared/replicated/sources/sources.ts';
 import type { SourceHolder, SourceHolderOptions } from './holder/source-holder.ts';
 import type { SyncLog, SyncProblem } from './problems.ts';
 import type { OutageWording, Readings } from './readings.ts';

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { Omissions, SourceInstance } from '../shared/model/sources/sources.ts';
+import type { Omissions, SourceInstance } from '../shared/replicated/sources/sources.ts';
 import { type HolderCalls, SourceHolder, type SourceHolderOptions } from './holder/source-holder.ts';
 import type { Origin, OriginContext, OriginReports, Report } from './origin.ts';
 import { type SyncLog, SyncProblems } from './problems.ts';

@@ -1,5 +1,6 @@
-import { RegistryError } from '../shared/model/errors.ts';
-import { maxItemsPerChange, type SourceInstance, type SourceService } from '../shared/model/sources/sources.ts';
+import type { SourceService } from '../shared/model/sources/source-service.ts';
+import { RegistryError } from '../shared/replicated/errors.ts';
+import { maxItemsPerChange, type SourceInstance } from '../shared/replicated/sources/sources.ts';
 
 /** An instance as its own region lists it. Its copy has the name of the region and a hyphen before the id. */
 export type RegionInstance = Omit<SourceInstance, 'consul'>;

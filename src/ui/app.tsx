@@ -1,6 +1,6 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isPreview } from '../shared/model/environment-names.ts';
-import { defaultDatacenter } from '../shared/model/regions/datacenters.ts';
+import { defaultDatacenter } from '../shared/replicated/datacenters.ts';
+import { isPreview } from '../shared/replicated/environment-names.ts';
 import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';

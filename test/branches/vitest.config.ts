@@ -1,13 +1,13 @@
 import { defineConfig } from 'vitest/config';
 
 const registry =
-  'src/{shared/{base,base/text,model/**,consul/**,search},state/{instance-encoding,registry/**},projections/{history,views}}/*.ts';
+  'src/{shared/{base,base/text,replicated/**,model/**,consul/**,search},state/{instance-encoding,registry/**},projections/{history,views}}/*.ts';
 
 /** `npm run tool -- coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
     include: [
-      'test/{consensus/raft,shared/{base,model,consul},state/{instance-encoding,registry},projections/{history,views}}/**/*.test.ts',
+      'test/{consensus/raft,shared/{base,replicated,model,consul},state/{instance-encoding,registry},projections/{history,views}}/**/*.test.ts',
       'test/branches/simulated-seeds.ts',
     ],
     exclude: ['test/shared/base/runtime/**', 'test/projections/history/archive/**'],

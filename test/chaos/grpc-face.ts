@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Client } from '@grpc/grpc-js';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import { registration } from '../harness/rest.ts';
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
 import { type Face, isWrite, type Outcome, requestTimeoutMs } from './face.ts';

@@ -1,5 +1,5 @@
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { call, type RestAnswer } from '../harness/rest.ts';
 import type { LockCalls, Reply } from '../simulation/locks/surroundings.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';

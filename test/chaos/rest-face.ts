@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { call, type RestAnswer, registration } from '../harness/rest.ts';
 import type { RegistryInput, RegistryOutput, SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { type Face, type Outcome, requestTimeoutMs } from './face.ts';

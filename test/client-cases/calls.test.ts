@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { Balancer } from '../../src/client/by-name/balancer.ts';
 import { BalancedCall } from '../../src/client/by-name/call.ts';
 import { CircuitBreaker } from '../../src/client/by-name/circuit-breaker.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 
 type Count = number | [number, number];

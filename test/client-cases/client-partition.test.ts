@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
-import type { ChangeEvent, InstanceRecord } from '../../src/shared/model/records.ts';
+import type { ChangeEvent } from '../../src/shared/model/results.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { record } from '../client/scripted-watch.ts';
 
 type Given = Partial<InstanceRecord>;

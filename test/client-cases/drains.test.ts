@@ -1,9 +1,9 @@
 /** The test registry for Python has its own copy of the rule for `min_up`. Both copies decide the same cases. */
 
 import { expect, test } from 'vitest';
-import { shortfallOf } from '../../src/shared/model/drains/guard.ts';
 import { tooFewInstances } from '../../src/shared/model/drains/refusal.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import { shortfallOf } from '../../src/shared/replicated/drains/guard.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { outputOf, projectDirectory, startPython } from '../harness/python.ts';
 
 const up = { status: 'up' };

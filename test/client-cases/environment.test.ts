@@ -8,7 +8,7 @@ import { checkedEnvironment } from '../../src/client/discovery/own-environment.t
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type ClientSettings, ManifestClient } from '../../src/client/index.ts';
-import type { Environment, InstanceRecord } from '../../src/shared/model/records.ts';
+import type { Environment, InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { useIdleClock } from '../client/idle-clock.ts';
 

@@ -7,7 +7,7 @@
 import { Balancer } from '../../src/client/by-name/balancer.ts';
 import { BalancedCall } from '../../src/client/by-name/call.ts';
 import type { Outcome } from '../../src/client/by-name/outcomes.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 
 export interface Traffic {
   readonly seed: number;

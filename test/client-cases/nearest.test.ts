@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import { nearestRecords } from '../../src/shared/model/regions/nearest.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { record } from '../client/scripted-watch.ts';
 
 type Given = Partial<InstanceRecord>;

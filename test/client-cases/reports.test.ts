@@ -11,8 +11,8 @@ import { BalancedCall } from '../../src/client/by-name/call.ts';
 import type { Outcome } from '../../src/client/by-name/outcomes.ts';
 import { Reporter } from '../../src/client/by-name/reporter.ts';
 import type { CallReport } from '../../src/shared/model/causes/call-reports.ts';
-import { type ErrorCode, RegistryError } from '../../src/shared/model/errors.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import { type ErrorCode, RegistryError } from '../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 
 interface Step {
   change?: Record<string, object>;

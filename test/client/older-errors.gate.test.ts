@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { isExpiredToken } from '../../src/client/older-errors.ts';
 import { Access } from '../../src/server/api/access/access.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 
 test('an expired token is recognised by its problem, and by the message of an older release', () => {
   const access = new Access({ authToken: null });

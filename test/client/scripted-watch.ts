@@ -1,5 +1,6 @@
-import type { InstanceRecord, Status, WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../src/shared/model/results.ts';
 import type { WatchOptions, WatchQuery } from '../../src/shared/model/service.ts';
+import type { InstanceRecord, Status } from '../../src/shared/replicated/records.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { FakeRegistry } from '../server/api/fake-registry.ts';
 

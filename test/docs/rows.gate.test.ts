@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../src/shared/model/validation/instance-requests.ts';
 import type { Row } from '../../src/state/registry/catalog/rows.ts';
 import { MachineDriver } from '../harness/machine-driver.ts';
 

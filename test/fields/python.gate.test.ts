@@ -1,7 +1,7 @@
 /** The Python package cannot import the table of fields, so these tests compare it with the samples. */
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import { comparedFields, shownFields } from '../../src/shared/model/stored/fields.ts';
+import { comparedFields, shownFields } from '../../src/shared/replicated/stored/fields.ts';
 import { projectDirectory, runPython } from '../harness/python.ts';
 import {
   checkSample,

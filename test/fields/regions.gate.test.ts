@@ -11,8 +11,9 @@ import { createGrpcServer } from '../../src/server/api/grpc/server.ts';
 import { PrometheusMetrics } from '../../src/server/api/metrics/metrics.ts';
 import { createRestServer } from '../../src/server/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
-import type { AnyWatchEvent } from '../../src/shared/model/records.ts';
-import type { InstanceKey, ListQuery, WatchQuery } from '../../src/shared/model/service.ts';
+import type { AnyWatchEvent } from '../../src/shared/model/results.ts';
+import type { ListQuery, WatchQuery } from '../../src/shared/model/service.ts';
+import type { InstanceKey } from '../../src/shared/replicated/queries/catalog-queries.ts';
 import { SteppingClock } from '../member/hand-clock.ts';
 import { MemoryCluster } from '../member/memory-cluster.ts';
 

@@ -17,9 +17,9 @@ import { createRestServer } from '../../src/server/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import type { InstanceRecord, RegistrationBody } from '../../src/shared/model/records.ts';
-import { written } from '../../src/shared/model/stored/logged-registration.ts';
-import { parseRegistration } from '../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../src/shared/model/validation/instance-requests.ts';
+import type { InstanceRecord, RegistrationBody } from '../../src/shared/replicated/records.ts';
+import { written } from '../../src/shared/replicated/stored/logged-registration.ts';
 import { toRecord } from '../../src/state/registry/catalog/views.ts';
 import { run } from '../cli/command-line.ts';
 import { MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
@@ -42,11 +42,11 @@ function recordOf(body: RegistrationBody): InstanceRecord {
 }
 
 describe.each(samples)('a registration with %s', (_, body) => {
-  test('is validated and stored whole (src/shared/model/stored/logged-registration.ts, src/shared/model/checks/check-schemas.ts)', () => {
+  test('is validated and stored whole (src/shared/replicated/stored/logged-registration.ts, src/shared/replicated/checks/check-schemas.ts)', () => {
     expect(JSON.parse(written(parsed(body)))).toEqual(body);
   });
 
-  test('comes back from the log and from a snapshot (src/shared/model/stored/logged-registration.ts)', () => {
+  test('comes back from the log and from a snapshot (src/shared/replicated/stored/logged-registration.ts)', () => {
     const state = machineWith(body);
     for (const each of [state, throughSnapshot(state)]) {
       expect([...each.catalog.all()].map(({ registration }) => JSON.parse(written(registration)))).toEqual([body]);

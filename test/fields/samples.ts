@@ -1,7 +1,7 @@
 /** Samples with a value for every field. A new field fails to compile here, and the tests of this folder then follow it. */
 
-import type { CheckBody } from '../../src/shared/model/checks/checks.ts';
-import type { InstanceUpdate, RegistrationBody } from '../../src/shared/model/records.ts';
+import type { CheckBody } from '../../src/shared/replicated/checks/checks.ts';
+import type { InstanceUpdate, RegistrationBody } from '../../src/shared/replicated/records.ts';
 
 /** Like `Required`, but a field cannot be `undefined` or `null` either. */
 export type Complete<T> = { readonly [Field in keyof T]-?: NonNullable<T[Field]> };

@@ -5,9 +5,9 @@ import { explain } from '../../src/projections/views/why/index.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
-import type { CheckStatus } from '../../src/shared/model/checks/checks.ts';
-import type { ApplyOutcome, Instance } from '../../src/shared/model/machine.ts';
-import type { Metadata, Registration } from '../../src/shared/model/records.ts';
+import type { CheckStatus } from '../../src/shared/replicated/checks/checks.ts';
+import type { ApplyOutcome, Instance } from '../../src/shared/replicated/machine.ts';
+import type { Metadata, Registration } from '../../src/shared/replicated/records.ts';
 import { latestLevel } from '../../src/state/registry/levels.ts';
 import { MachineDriver, registration } from './machine-driver.ts';
 

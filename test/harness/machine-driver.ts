@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { emptyState, type ProjectedState, restoringState } from '../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
-import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/shared/model/machine.ts';
-import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/shared/model/records.ts';
+import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/shared/replicated/machine.ts';
+import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/shared/replicated/records.ts';
 import { instanceOf } from '../../src/state/registry/catalog/packed-registration.ts';
 import { encodeCommand } from '../../src/state/registry/commands.ts';
 import type { RegistryLimits } from '../../src/state/registry/memories.ts';

@@ -1,5 +1,5 @@
 import { emptyState } from '../../src/projections/roster/projected-state.ts';
-import type { Command, CommandResult, Instance } from '../../src/shared/model/machine.ts';
+import type { Command, CommandResult, Instance } from '../../src/shared/replicated/machine.ts';
 import { encodeCommand } from '../../src/state/registry/commands.ts';
 import { instancesOf } from '../state/registry/instances.ts';
 import type { Draw } from './generate.ts';

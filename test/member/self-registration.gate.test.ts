@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
 import { SelfRegistration } from '../../src/member/self-registration.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
 import type { RegistryService } from '../../src/shared/model/service.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import { HandClock } from './hand-clock.ts';
 
 const target = { name: 'manifest', id: 'manifest-n1' };

@@ -1,11 +1,11 @@
 /** Programs that share hosts and ids. Each program sends only what a real client or host agent would send for it. */
 
 import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
-import { type NodeLimit, owningNodeKey } from '../../src/shared/model/access/node-limits.ts';
-import { isPreview } from '../../src/shared/model/environment-names.ts';
-import type { Command, CommandResult } from '../../src/shared/model/machine.ts';
-import { agentService } from '../../src/shared/model/nodes/nodes.ts';
-import type { Environment, Registration } from '../../src/shared/model/records.ts';
+import { type NodeLimit, owningNodeKey } from '../../src/shared/replicated/access/node-limits.ts';
+import { isPreview } from '../../src/shared/replicated/environment-names.ts';
+import type { Command, CommandResult } from '../../src/shared/replicated/machine.ts';
+import { agentService } from '../../src/shared/replicated/nodes/nodes.ts';
+import type { Environment, Registration } from '../../src/shared/replicated/records.ts';
 import type { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { Incidents } from '../harness/incidents.ts';
 import { registration } from '../harness/machine-driver.ts';

@@ -1,11 +1,11 @@
 /** One workload runs twice, with and without previews. No other environment may notice a difference. */
 
 import { expect, test } from 'vitest';
-import { isPreview } from '../../src/shared/model/environment-names.ts';
-import type { Instance } from '../../src/shared/model/machine.ts';
-import { holdersOf } from '../../src/shared/model/maintenance.ts';
 import { electionsAmong, matcherOf, selectorOfName } from '../../src/shared/model/selector/selector.ts';
 import { defaultVisibility, isVisible, naming } from '../../src/shared/model/visibility.ts';
+import { isPreview } from '../../src/shared/replicated/environment-names.ts';
+import type { Instance } from '../../src/shared/replicated/machine.ts';
+import { holdersOf } from '../../src/shared/replicated/maintenance.ts';
 import { yieldingPreviewsLevel } from '../../src/state/registry/yielding-previews.ts';
 import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { captureOf, hashOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';

@@ -6,7 +6,7 @@ import { findingServiceStates } from '../../src/projections/views/verdict/servic
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { GraphMaker } from '../../src/shared/model/dependency-graph.ts';
 import { graphIn } from '../../src/shared/model/environment-graph.ts';
-import { isPreview } from '../../src/shared/model/environment-names.ts';
+import { isPreview } from '../../src/shared/replicated/environment-names.ts';
 import { type Fleet, otherEnvironments, services } from './fleet.ts';
 
 /** All environments draw revisions, lease ids and leader tokens from the same counters, so the previews shift those. */

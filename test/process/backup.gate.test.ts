@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { WatchEvent, WatchedRecord } from '../../src/shared/model/records.ts';
+import type { WatchEvent, WatchedRecord } from '../../src/shared/model/results.ts';
 import { Cluster, clusterSecret, fastProgram, freePorts } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { registration } from '../harness/rest.ts';

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { sortedJson } from '../../src/shared/model/validation/json-values.ts';
+import { sortedJson } from '../../src/shared/replicated/validation/json-values.ts';
 import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { call, type RestAnswer } from '../harness/rest.ts';
 import { isLongRun } from '../long-run.ts';

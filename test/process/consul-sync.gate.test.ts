@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { run } from '../cli/command-line.ts';
 import { call } from '../harness/rest.ts';

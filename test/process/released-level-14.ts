@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import { restoringState } from '../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { instancesIn } from '../harness/machine-driver.ts';
 import { callAsAdmin } from '../harness/released-level-9.ts';

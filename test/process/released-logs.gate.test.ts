@@ -16,7 +16,7 @@ import { readSnapshot } from '../../src/member/log/snapshot-keeper.ts';
 import { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
 import { isKept, isOmitted } from '../../src/projections/history/omitted-events.ts';
 import { processScheduler } from '../../src/shared/base/runtime/scheduler.ts';
-import type { RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { bytesOf, captureOf, instancesIn } from '../harness/machine-driver.ts';
 import { releasedData } from '../harness/released-data.ts';

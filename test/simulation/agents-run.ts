@@ -5,7 +5,7 @@
  */
 
 import { nodeCriticalSeconds } from '../../src/shared/model/nodes/node-times.ts';
-import { isTakenAsUp } from '../../src/shared/model/traffic.ts';
+import { isTakenAsUp } from '../../src/shared/replicated/conditions.ts';
 import { AgentMachine } from './agents/agent-machine.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -3,10 +3,10 @@
  * is removed while no member can probe, while there is no leader, or while all probed instances fail.
  */
 
-import type { CheckResult } from '../../src/shared/model/checks/checks.ts';
 import type { Probes } from '../../src/shared/model/checks/probes.ts';
-import type { Status } from '../../src/shared/model/records.ts';
-import { isTakenAsUp } from '../../src/shared/model/traffic.ts';
+import type { CheckResult } from '../../src/shared/replicated/checks/checks.ts';
+import { isTakenAsUp } from '../../src/shared/replicated/conditions.ts';
+import type { Status } from '../../src/shared/replicated/records.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';

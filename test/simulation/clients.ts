@@ -1,5 +1,6 @@
-import { type ErrorCode, RegistryError } from '../../src/shared/model/errors.ts';
-import type { HeartbeatsResult, InstanceRecord } from '../../src/shared/model/records.ts';
+import type { HeartbeatsResult } from '../../src/shared/model/results.ts';
+import { type ErrorCode, RegistryError } from '../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import type { SeenRecord } from '../linearizability/models/registry-operations.ts';
 import type { CallAnswer, CallOutcome, ClientNetwork } from './calls.ts';
 import type { Machine } from './cluster.ts';

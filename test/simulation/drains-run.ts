@@ -7,8 +7,8 @@
 import type { Member } from '../../src/member/member.ts';
 import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import { toHostedRegistration } from '../../src/shared/consul/hosted-registration.ts';
-import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
 import type { ServedOptions } from '../../src/shared/model/service.ts';
+import type { Command, Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { instanceOf } from '../../src/state/registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../../src/state/registry/commands.ts';
 import { type Host, Hosts } from './hosts.ts';

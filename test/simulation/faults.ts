@@ -1,7 +1,7 @@
 import { encodeMembership, initialMembership } from '../../src/consensus/raft/membership.ts';
 import type { Entry } from '../../src/consensus/raft/types.ts';
 import type { ForwardedCommand, PeerMessage } from '../../src/consensus/transport/transport.ts';
-import type { Command, Stamp } from '../../src/shared/model/machine.ts';
+import type { Command, Stamp } from '../../src/shared/replicated/machine.ts';
 import { encodeCommand } from '../../src/state/registry/commands.ts';
 import type { Machine, SimulatedCluster } from './cluster.ts';
 import type { SimulatedRandom } from './random.ts';

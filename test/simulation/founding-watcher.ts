@@ -1,5 +1,5 @@
 import type { Member } from '../../src/member/member.ts';
-import type { WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../src/shared/model/results.ts';
 import type { SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
 import { Stream } from './streams.ts';

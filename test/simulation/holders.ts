@@ -1,5 +1,5 @@
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import type { LongPoll, ReadResponse, ServedRegistry } from '../../src/shared/model/service.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import type { ClientNetwork } from './calls.ts';
 import type { SimulatedCluster } from './cluster.ts';
 import type { Ledger } from './ledger.ts';

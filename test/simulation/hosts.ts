@@ -6,10 +6,10 @@ import type { EventArchive } from '../../src/projections/history/archive/event-a
 import { Backlog } from '../../src/shared/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import type { Probes } from '../../src/shared/model/checks/probes.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
-import { unpackRegistration } from '../../src/shared/model/instance-header.ts';
 import type { MemberRole } from '../../src/shared/model/member-role.ts';
-import type { Registration } from '../../src/shared/model/records.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
+import { unpackRegistration } from '../../src/shared/replicated/instance-header.ts';
+import type { Registration } from '../../src/shared/replicated/records.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 import { segmentBytes } from './cluster.ts';

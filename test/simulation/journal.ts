@@ -1,6 +1,6 @@
 import type { Entry } from '../../src/consensus/raft/types.ts';
 import { emptyState } from '../../src/projections/roster/projected-state.ts';
-import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../src/state/registry/commands.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';

@@ -1,6 +1,6 @@
-import type { RegistryError } from '../../src/shared/model/errors.ts';
-import type { InstanceRecord, RegistrationResult } from '../../src/shared/model/records.ts';
 import type { ReadResponse } from '../../src/shared/model/service.ts';
+import type { RegistryError } from '../../src/shared/replicated/errors.ts';
+import type { InstanceRecord, RegistrationResult } from '../../src/shared/replicated/records.ts';
 import type { CallOutcome } from './calls.ts';
 import { type Journal, keyOf } from './journal.ts';
 import type { SimulatedWorld } from './world.ts';

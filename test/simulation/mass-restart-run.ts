@@ -12,7 +12,7 @@ import type { Member } from '../../src/member/member.ts';
 import type { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
 import { isOmitted } from '../../src/projections/history/omitted-events.ts';
 import { emptyState } from '../../src/projections/roster/projected-state.ts';
-import type { RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { HistoryDisk } from './history-disk.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -1,6 +1,6 @@
 import type { Entry, RaftStatus } from '../../src/consensus/raft/types.ts';
 import { maxTickCreditMs, vouchMs } from '../../src/member/context/settings.ts';
-import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
+import type { Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { requestIdOf } from '../../src/state/registry/commands.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';
 import { ServingTime } from './serving-time.ts';

@@ -1,8 +1,8 @@
 import type { ClientTransport, RemoteMember } from '../../src/client/calls/member.ts';
 import type { Member as RunningMember } from '../../src/member/member.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
-import type { WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../src/shared/model/results.ts';
 import type { CallOptions, MemberStatus, WatchOptions, WatchQuery } from '../../src/shared/model/service.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import type { Machine } from './cluster.ts';
 import type { SimulatedWorld } from './world.ts';
 

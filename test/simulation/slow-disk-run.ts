@@ -1,5 +1,5 @@
 import type { Member } from '../../src/member/member.ts';
-import { RegistryError } from '../../src/shared/model/errors.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';

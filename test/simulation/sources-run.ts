@@ -6,7 +6,7 @@
  * source equals its origin when the faults end.
  */
 
-import { isTakenAsUp } from '../../src/shared/model/traffic.ts';
+import { isTakenAsUp } from '../../src/shared/replicated/conditions.ts';
 import { Disturbances } from './disturbances.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../src/shared/model/errors.ts';
 import type { ServedRegistry } from '../../src/shared/model/service.ts';
+import { RegistryError } from '../../src/shared/replicated/errors.ts';
 import type { Machine } from './cluster.ts';
 import type { SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';

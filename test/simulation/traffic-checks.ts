@@ -1,5 +1,6 @@
-import type { Command, Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
-import { choiceOf, conditionOf, firstChoice, trafficInterfaces } from '../../src/shared/model/traffic.ts';
+import { choiceOf, firstChoice, trafficInterfaces } from '../../src/shared/model/traffic.ts';
+import { conditionOf } from '../../src/shared/replicated/conditions.ts';
+import type { Command, Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { presumptionLevel } from '../../src/state/registry/levels.ts';
 import type { RegistryState } from '../../src/state/registry/registry-state.ts';
 import type { SimulatedWorld } from './world.ts';

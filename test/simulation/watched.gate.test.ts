@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { toChangeEvent } from '../../src/projections/history/watching.ts';
-import type { Command } from '../../src/shared/model/machine.ts';
-import type { Registration, WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../src/shared/model/results.ts';
+import type { Command } from '../../src/shared/replicated/machine.ts';
+import type { Registration } from '../../src/shared/replicated/records.ts';
 import { toRecord } from '../../src/state/registry/catalog/views.ts';
 import { encodeCommand } from '../../src/state/registry/commands.ts';
 import { Journal } from './journal.ts';

@@ -1,5 +1,6 @@
-import type { Instance, RegistryEvent } from '../../src/shared/model/machine.ts';
-import type { ChangeEvent, InstanceRecord, Registration, WatchEvent } from '../../src/shared/model/records.ts';
+import type { ChangeEvent, WatchEvent } from '../../src/shared/model/results.ts';
+import type { Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
+import type { InstanceRecord, Registration } from '../../src/shared/replicated/records.ts';
 import type { Journal } from './journal.ts';
 import type { SimulatedWorld } from './world.ts';
 

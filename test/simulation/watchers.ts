@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../src/shared/model/results.ts';
 import type { Consistency } from '../../src/shared/model/service.ts';
 import type { ClientNetwork } from './calls.ts';
 import type { SimulatedCluster } from './cluster.ts';

@@ -21,7 +21,7 @@ test('no command, page or view compares a message with a text, because better wo
       .split('\n')
       .flatMap((line, at) => (compares(line) ? `${file}:${at + 1}` : [])),
   );
-  expect(found, 'Use the code, the field or the problem of the error (src/shared/model/errors.ts)').toEqual([]);
+  expect(found, 'Use the code, the field or the problem of the error (src/shared/replicated/errors.ts)').toEqual([]);
 });
 
 test.each([

@@ -35,7 +35,7 @@ describe('the folders of src', () => {
 
   test('the state machine needs no projection', () => {
     const needed = foldersNeededBy('state');
-    expect(needed).toContain('shared/model');
+    expect(needed).toContain('shared/replicated');
     expect(needed.filter((folder) => !/^(shared|consensus|state)\//.test(folder))).toEqual([]);
   });
 
@@ -51,7 +51,7 @@ describe('the folders of src', () => {
   });
 
   test('the state machine and its views import no package that does I/O', () => {
-    const pure = /^(shared\/(model|consul|search)|state(?!\/migration)|projections(?!\/history\/archive))\//;
+    const pure = /^(shared\/(replicated|model|consul|search)|state(?!\/migration)|projections(?!\/history\/archive))\//;
     const harmless = ['node:crypto', 'node:v8', 'minisearch', 'porter2', 'semver', 'zod'];
     const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
     expect(others.map(shown)).toEqual([]);
@@ -65,7 +65,7 @@ describe('the folders of src', () => {
   test('the web UI and the REST client load nothing of Node.js', () => {
     const ui = modules.filter((file) => file.startsWith('ui/'));
     const { loaded } = follow(['client/index.ts', ...ui], imports);
-    expect(loaded).toContain('shared/model/errors.ts');
+    expect(loaded).toContain('shared/replicated/errors.ts');
     expect(loaded.filter((name) => isBuiltin(name) || name.startsWith('@grpc/'))).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
 import type { Facilities } from '../../src/client/calls/facilities.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
-import type { SourceChange, SourceInstance, SourceRecord } from '../../src/shared/model/sources/sources.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
+import type { SourceChange, SourceInstance, SourceRecord } from '../../src/shared/replicated/sources/sources.ts';
 import type { HolderCalls } from '../../src/sync/holder/source-holder.ts';
 
 export const pass = (ms = 100) => vi.advanceTimersByTimeAsync(ms);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { CheckRecord } from '../../src/shared/model/checks/checks.ts';
-import { nodeKey } from '../../src/shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { CheckRecord } from '../../src/shared/replicated/checks/checks.ts';
+import { nodeKey } from '../../src/shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import type { ActionKind } from '../../src/ui/pages/service/actions/actions.ts';
 import { effectsOf } from '../../src/ui/pages/service/actions/effects.ts';
 

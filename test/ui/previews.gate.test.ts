@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Environment, RegistrationBody } from '../../src/shared/model/records.ts';
+import type { Environment, RegistrationBody } from '../../src/shared/replicated/records.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { longLease, startWith } from './registry.ts';
 

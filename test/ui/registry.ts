@@ -1,5 +1,5 @@
 import { ManifestClient } from '../../src/client/index.ts';
-import type { RegistrationBody } from '../../src/shared/model/records.ts';
+import type { RegistrationBody } from '../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { adminToken, startSecured } from '../server/security/secured.ts';

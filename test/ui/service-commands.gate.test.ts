@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { commandsFor } from '../../src/ui/pages/service/service-commands.ts';
 
 it('uses an instance that is up and in production for the MCP configuration', () => {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { agentService, nodeKey } from '../../src/shared/model/nodes/nodes.ts';
 import type { Overview, Problem } from '../../src/shared/model/overview.ts';
-import type { InstanceRecord } from '../../src/shared/model/records.ts';
 import type { Verdict } from '../../src/shared/model/verdict.ts';
+import { agentService, nodeKey } from '../../src/shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { effectsOfNodeDrain } from '../../src/ui/pages/nodes/node-effects.ts';
 import { shownNodes } from '../../src/ui/pages/nodes/node-words.ts';
 import { isToldBySilence, servingSentence } from '../../src/ui/pages/overview/overview-words.ts';

@@ -15,7 +15,7 @@ import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/regis
 import { systemFacilities as facilities } from '../../../src/client/calls/facilities.ts';
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import type { HostedInstance } from '../../../src/shared/model/nodes/hosted.ts';
-import type { HostNode } from '../../../src/shared/model/nodes/nodes.ts';
+import type { HostNode } from '../../../src/shared/model/nodes/node-records.ts';
 import { addressOfMachine } from '../load/connections.ts';
 import { host } from './servers.ts';
 

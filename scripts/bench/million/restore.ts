@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file.ts';
 import { backUpDirectory, readBackupFile, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
-import { registrationFromJson, written } from '../../../src/shared/model/stored/logged-registration.ts';
+import { registrationFromJson, written } from '../../../src/shared/replicated/stored/logged-registration.ts';
 import { instanceOf } from '../../../src/state/registry/catalog/packed-registration.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../../src/state/registry/snapshot.ts';
 import { fillText } from '../load/template.ts';

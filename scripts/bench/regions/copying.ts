@@ -1,7 +1,7 @@
 /** Measures what it costs one region to copy another one. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ManifestClient } from '../../../src/client/index.ts';
-import type { SourceRecord } from '../../../src/shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
 import { type Following, linkWithRoundTrip } from '../../../test/harness/region-following.ts';
 import { call } from '../../../test/harness/rest.ts';
 import { waitFor } from '../../../test/harness/wait-for.ts';

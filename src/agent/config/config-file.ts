@@ -1,4 +1,3 @@
-import { lowerBound } from '../../shared/base/sorted-keys.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { parseJsonText } from '../../shared/base/text/json-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
@@ -11,6 +10,7 @@ import {
   type Written,
 } from '../../shared/consul/file-definitions.ts';
 import { type HclDocument, hclLimits, parseHcl } from '../../shared/consul/hcl/parser.ts';
+import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
 import { ConfigError, type ConfigLocation, type Remark } from './agent-config.ts';
 
 /** One parsed file, which knows the line of each of its objects and keys. */

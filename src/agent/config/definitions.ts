@@ -17,8 +17,8 @@ import {
 } from '../../shared/consul/file-definitions.ts';
 import { standaloneCheckFields } from '../../shared/consul/known-fields.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { maxHostedChecks } from '../../shared/model/nodes/hosted.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { maxHostedChecks } from '../../shared/replicated/nodes/hosted-checks.ts';
 import type { ConfigLocation, ConfiguredCheck, ConfiguredService, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt, placeText } from './config-file.ts';
 import { isOff } from './settings.ts';

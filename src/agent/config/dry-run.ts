@@ -2,7 +2,7 @@ import { basename } from 'node:path';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { isObject, listIn, textIn } from '../../shared/consul/file-definitions.ts';
-import { endpointText } from '../../shared/model/endpoints.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import type { AgentConfig, Remark, ServiceDefault } from './agent-config.ts';
 import { placeText } from './config-file.ts';
 import { kindOfCheck } from './definitions.ts';

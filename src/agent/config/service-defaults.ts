@@ -1,11 +1,11 @@
 /** Reads `service_defaults`, with which an operator gives a check and meta to the services of a name. */
 
-import { nearestName } from '../../shared/base/text/nearest-name.ts';
 import { parseMeta } from '../../shared/consul/definitions.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
 import { isObject, listIn, plain, valueIn, type Written } from '../../shared/consul/file-definitions.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
-import { environmentKey } from '../../shared/model/consul/meta.ts';
+import { environmentKey } from '../../shared/replicated/consul/meta.ts';
+import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import { readDefaultCheck } from '../services/service-defaults.ts';
 import type { DefaultCheck, Remark, ServiceDefault } from './agent-config.ts';
 import type { ConfigFile } from './config-file.ts';

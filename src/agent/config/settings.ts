@@ -1,5 +1,5 @@
-import { nearestName } from '../../shared/base/text/nearest-name.ts';
 import { isObject, type Written } from '../../shared/consul/file-definitions.ts';
+import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import type { ConfigError, ConfigLocation, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt } from './config-file.ts';
 import {

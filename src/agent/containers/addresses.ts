@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import { isLoopback } from '../../shared/base/loopback.ts';
-import type { Endpoint } from '../../shared/model/endpoints.ts';
+import type { Endpoint } from '../../shared/replicated/endpoints.ts';
 import type { ContainerNetwork, Engine, InspectedContainer } from './engine.ts';
 import { labelOf } from './labels.ts';
 import { type Label, wrongLabel } from './wishes.ts';

@@ -1,7 +1,7 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
-import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../shared/model/consul/meta.ts';
-import { endpointText } from '../../shared/model/endpoints.ts';
+import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../shared/replicated/consul/meta.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import { readService } from '../services/definitions.ts';
 import { inspectWithNetwork } from './addresses.ts';
 import { ComposeNames } from './compose.ts';

@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { isCrashReason, readReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { isCrashReason, readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 import { exitCodeIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';

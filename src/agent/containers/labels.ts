@@ -4,8 +4,8 @@ import semver from 'semver';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { parseMeta } from '../../shared/consul/definitions.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
-import { environmentIn, environmentKey } from '../../shared/model/consul/meta.ts';
-import { environmentProblem, isFurther, longName } from '../../shared/model/environment-names.ts';
+import { environmentIn, environmentKey } from '../../shared/replicated/consul/meta.ts';
+import { environmentProblem, isFurther, longName } from '../../shared/replicated/environment-names.ts';
 import type { InspectedContainer } from './engine.ts';
 import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 

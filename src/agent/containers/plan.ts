@@ -1,8 +1,8 @@
 /** Decides which services a container has. Whether the container runs, and how healthy it is, plays no part here. */
 
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { noAddressKey, noAddressReasonKey } from '../../shared/model/consul/meta.ts';
-import { type Endpoint, endpointText } from '../../shared/model/endpoints.ts';
+import { noAddressKey, noAddressReasonKey } from '../../shared/replicated/consul/meta.ts';
+import { type Endpoint, endpointText } from '../../shared/replicated/endpoints.ts';
 import type { Body } from '../config/agent-config.ts';
 import { readService } from '../services/definitions.ts';
 import {

@@ -1,5 +1,5 @@
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { containerStarting } from '../../shared/model/nodes/engine-check.ts';
+import { containerStarting } from '../../shared/replicated/nodes/engine-check.ts';
 import type { CheckOutcome } from '../services/check-runner.ts';
 import type { PublishedPort } from './addresses.ts';
 import { isListening, type PortAccess } from './listening-test.ts';

@@ -1,7 +1,7 @@
 import { type ClientRequest, get, type IncomingMessage } from 'node:http';
 import { resolve } from 'node:path';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
 import { readJson } from '../json.ts';
 import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from './engine.ts';
 import { keptVariables } from './registrator.ts';

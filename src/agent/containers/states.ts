@@ -1,8 +1,8 @@
 /** Translates what an engine says about a container into the result of a check, or into the reason for its end. */
 
 import { constants } from 'node:os';
-import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
-import { containerHealthy, containerStarting } from '../../shared/model/nodes/engine-check.ts';
+import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { containerHealthy, containerStarting } from '../../shared/replicated/nodes/engine-check.ts';
 import type { CheckOutcome } from '../services/check-runner.ts';
 import type { KnownHealth } from '../services/definitions.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';

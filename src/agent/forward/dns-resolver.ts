@@ -4,7 +4,7 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { dnsQueryPath, onlyPassingHeader } from '../../shared/listeners/agent-protocol.ts';
 import { parseName, reversedAddress } from '../../shared/listeners/dns-names.ts';
 import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../shared/listeners/dns-packets.ts';
-import type { Endpoint } from '../../shared/model/endpoints.ts';
+import type { Endpoint } from '../../shared/replicated/endpoints.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig, DnsConfig } from '../config/agent-config.ts';
 import { parseObject } from '../json.ts';

@@ -15,7 +15,7 @@ import {
   maxHeadBytes,
   maxPlainHeadBytes,
 } from '../../shared/listeners/request-head.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';
 import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';

@@ -3,7 +3,7 @@ import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { MemberConnection } from './member-connection.ts';
 

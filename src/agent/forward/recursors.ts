@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { responseCodes } from '../../shared/listeners/dns-packets.ts';
-import type { Endpoint } from '../../shared/model/endpoints.ts';
+import type { Endpoint } from '../../shared/replicated/endpoints.ts';
 import { framed, isResponse, messagesIn, responseCodeOf } from './dns-messages.ts';
 
 /** This is the default of Consul's `recursor_timeout`. */

@@ -3,9 +3,9 @@
 import dnsPacket from 'dns-packet';
 import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
-import { endpointOf, endpointsOf } from '../../shared/model/endpoints.ts';
-import { agentCheckId, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { WatchedRecord } from '../../shared/model/records.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
+import { endpointOf, endpointsOf } from '../../shared/replicated/endpoints.ts';
+import { agentCheckId, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { headerBytes } from '../forward/dns-messages.ts';
 import { readJson } from '../json.ts';
 import { withoutLeadership } from './no-leader.ts';

@@ -13,8 +13,8 @@ import {
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../shared/model/history.ts';
 import { nodeCriticalSeconds } from '../../shared/model/nodes/node-times.ts';
-import type { WatchedRecord } from '../../shared/model/records.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Reply } from '../forward/member-connection.ts';
 import { parseObject } from '../json.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';

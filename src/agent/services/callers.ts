@@ -6,13 +6,14 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { detached } from '../../shared/base/text/own-copy.ts';
-import { coversEnvironment } from '../../shared/model/access/environments.ts';
-import { hiddenInstance, readGrantOf, seesShared } from '../../shared/model/access/read-limits.ts';
+import { hiddenInstance } from '../../shared/model/access/limited-reads.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { environmentsOf, mayChange } from '../../shared/model/access/write-rights.ts';
-import { environmentIn } from '../../shared/model/consul/meta.ts';
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
-import { agentService } from '../../shared/model/nodes/nodes.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import { coversEnvironment } from '../../shared/replicated/access/environments.ts';
+import { readGrantOf, seesShared } from '../../shared/replicated/access/read-limits.ts';
+import { environmentIn } from '../../shared/replicated/consul/meta.ts';
+import { agentService } from '../../shared/replicated/nodes/nodes.ts';
 import type { OwnedService } from './definitions.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 

@@ -1,7 +1,7 @@
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { asOutput } from '../../shared/model/checks/checks.ts';
+import { asOutput } from '../../shared/model/checks/probe-results.ts';
 import { Streak } from '../../shared/model/checks/thresholds.ts';
-import { hashOf } from '../../shared/model/consul/native-names.ts';
+import { hashOf } from '../../shared/replicated/consul/node-instance-key.ts';
 import { type HostedStatus, isEngineCheck, type OwnedCheck } from './definitions.ts';
 import { rulesOf } from './origins.ts';
 import { ReasonChanges } from './reason-changes.ts';

@@ -4,10 +4,10 @@
  */
 
 import { isLoopback } from '../../shared/base/loopback.ts';
-import { hashOf } from '../../shared/model/consul/native-names.ts';
-import { describeTarget } from '../../shared/model/drains/processes.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
 import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
+import { hashOf } from '../../shared/replicated/consul/node-instance-key.ts';
+import { describeTarget } from '../../shared/replicated/drains/processes.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
 import type { OwnedCheck, OwnedService } from './definitions.ts';
 import { placeOf } from './earlier-ids.ts';
 import type { Inventory } from './inventory.ts';

@@ -1,6 +1,6 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
-import type { HostNode } from '../../shared/model/nodes/nodes.ts';
+import type { HostNode } from '../../shared/model/nodes/node-records.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { agentParameter } from './removals.ts';
 

@@ -3,9 +3,9 @@
  * Workers and instances behind a proxy share an address too, so only `one_id_per_address` lets a new id replace earlier ones.
  */
 
-import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
-import { environmentIn } from '../../shared/model/consul/meta.ts';
-import { serverKey } from '../../shared/model/drains/servers.ts';
+import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { environmentIn } from '../../shared/replicated/consul/meta.ts';
+import { serverKey } from '../../shared/replicated/drains/servers.ts';
 import type { OwnedService, ServiceWithChecks } from './definitions.ts';
 import { withRoomFor } from './further-environments.ts';
 import type { Host } from './host.ts';

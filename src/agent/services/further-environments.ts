@@ -1,15 +1,15 @@
 /** Keeps the services of separate environments and previews from taking the place or the calls of other services. */
 
 import { environmentKeyProblems } from '../../shared/model/consul/environment-keys.ts';
-import { environmentIn, standardEnvironmentIn } from '../../shared/model/consul/meta.ts';
-import {
-  displacesPreview,
-  environmentRefusalError,
-  furtherEnvironmentsLevel,
-  refusalOfMove,
-} from '../../shared/model/environment-refusals.ts';
+import { environmentRefusalError } from '../../shared/model/environment-errors.ts';
 import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
+import { environmentIn, standardEnvironmentIn } from '../../shared/replicated/consul/meta.ts';
+import {
+  displacesPreview,
+  furtherEnvironmentsLevel,
+  refusalOfMove,
+} from '../../shared/replicated/environment-refusals.ts';
 import type { MemberRequest } from '../member-link.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';

@@ -1,7 +1,8 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { nodeHeartbeatSeconds } from '../../shared/model/nodes/node-times.ts';
-import type { HeartbeatsResult, HeartbeatTarget } from '../../shared/model/records.ts';
+import type { HeartbeatsResult } from '../../shared/model/results.ts';
+import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { HostProblems } from './problems.ts';
 

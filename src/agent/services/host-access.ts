@@ -1,4 +1,4 @@
-import type { HostNode } from '../../shared/model/nodes/nodes.ts';
+import type { HostNode } from '../../shared/model/nodes/node-records.ts';
 import { Callers } from './callers.ts';
 import type { HostConfig, HostParts } from './host-parts.ts';
 import type { Inventory } from './inventory.ts';

@@ -2,7 +2,7 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { textHeaders } from '../../shared/consul/agent-api.ts';
 import { invalid } from '../../shared/consul/fields.ts';
 import { refuseOtherNamespace } from '../../shared/consul/namespaces.ts';
-import { leftOnPurpose } from '../../shared/model/nodes/departure.ts';
+import { leftOnPurpose } from '../../shared/replicated/nodes/departure.ts';
 import { type ContainerOptions, EngineFollower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';

@@ -1,7 +1,7 @@
 /** The types through which the host and the registrar work together. */
 
 import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
-import type { HostNode } from '../../shared/model/nodes/nodes.ts';
+import type { HostNode } from '../../shared/model/nodes/node-records.ts';
 
 /** What the registrar needs to know of the host. */
 export interface Registered {

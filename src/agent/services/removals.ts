@@ -2,8 +2,9 @@
 
 import { toHostedRegistration } from '../../shared/consul/hosted-registration.ts';
 import { type HostedCheck, type HostedInstance, hostedParameter, hostedPath } from '../../shared/model/nodes/hosted.ts';
-import { type HostNode, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { HeartbeatTarget, InstanceRecord } from '../../shared/model/records.ts';
+import type { HostNode } from '../../shared/model/nodes/node-records.ts';
+import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import type { HeartbeatTarget, InstanceRecord } from '../../shared/replicated/records.ts';
 import type { MemberRequest } from '../member-link.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Slot } from './slot.ts';

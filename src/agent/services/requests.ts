@@ -3,7 +3,7 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { consulStatusOf, parseFlag, textHeaders } from '../../shared/consul/agent-api.ts';
 import { invalid } from '../../shared/consul/fields.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { readJson } from '../json.ts';
 import { RefusalError } from './member-calls.ts';
 

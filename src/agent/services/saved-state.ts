@@ -1,8 +1,8 @@
 /** Decides which parts of its saved state an agent can still trust when it starts. */
 
-import { readReason, writeReason } from '../../shared/model/causes/recorded-reasons.ts';
+import type { HostNode } from '../../shared/model/nodes/node-records.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds } from '../../shared/model/nodes/node-times.ts';
-import type { HostNode } from '../../shared/model/nodes/nodes.ts';
+import { readReason, writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { plainReasons } from '../containers/states.ts';
 import { noCurrentResult, type SavedResult, subjectOf } from './check-runner.ts';
 import { isEngineCheck, type OwnedCheck } from './definitions.ts';

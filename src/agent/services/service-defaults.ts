@@ -5,11 +5,11 @@
 
 import { isIPv6 } from 'node:net';
 import { textIn, without } from '../../shared/consul/file-definitions.ts';
-import { hasNoAddress } from '../../shared/model/consul/meta.ts';
-import { type Endpoint, endpointText } from '../../shared/model/endpoints.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { maxHostedChecks } from '../../shared/model/nodes/hosted.ts';
-import { defaultCheckIdOf, defaultsKey } from '../../shared/model/nodes/service-defaults.ts';
+import { hasNoAddress } from '../../shared/replicated/consul/meta.ts';
+import { type Endpoint, endpointText } from '../../shared/replicated/endpoints.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { maxHostedChecks } from '../../shared/replicated/nodes/hosted-checks.ts';
+import { defaultCheckIdOf, defaultsKey } from '../../shared/replicated/nodes/service-defaults.ts';
 import type { DefaultCheck, ServiceDefault } from '../config/agent-config.ts';
 import { type OwnedCheck, type OwnedService, readCheck } from './definitions.ts';
 import { Inventory } from './inventory.ts';

@@ -3,7 +3,7 @@ import { mkdir, open, readFile, rename, stat, utimes } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import type { NodeClaim } from '../../shared/model/nodes/hosted.ts';
+import type { NodeClaim } from '../../shared/replicated/nodes/hosted-checks.ts';
 import type { SavedResult } from './check-runner.ts';
 import { hasLock, lockDirectory } from './directory-lock.ts';
 import type { InventoryRecord } from './inventory.ts';

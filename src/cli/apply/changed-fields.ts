@@ -1,13 +1,13 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { isObject } from '../../shared/consul/file-definitions.ts';
-import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
-import { type Check, type CheckRecord, isProbed } from '../../shared/model/checks/checks.ts';
 import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
 import { positionOfMcp } from '../../shared/model/checks/mcp-tools.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { optionalClientFields } from '../../shared/model/stored/fields.ts';
-import { sortedJson } from '../../shared/model/validation/json-values.ts';
+import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
+import { type Check, type CheckRecord, isProbed } from '../../shared/replicated/checks/checks.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { optionalClientFields } from '../../shared/replicated/stored/fields.ts';
+import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { addedKeys } from './lookups.ts';
 import type { FileEntry } from './services-file.ts';
 

@@ -4,8 +4,8 @@
  * an edited entry from that of another file, so a replacement that ends a lookup gets a warning.
  */
 
-import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/model/environment-names.ts';
-import type { InstanceRecord, Registration } from '../../shared/model/records.ts';
+import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/replicated/environment-names.ts';
+import type { InstanceRecord, Registration } from '../../shared/replicated/records.ts';
 import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
 
 type Wanted = Findable & Pick<Registration, 'name' | 'id'>;

@@ -1,11 +1,11 @@
 /** Describes an instance by the lookups that find it, so that `apply` can tell an edit from the loss of another instance. */
 
-import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
 import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
-import { environmentOfWord, isFurther, longName } from '../../shared/model/environment-names.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { namesEnvironment } from '../../shared/model/selector/selector.ts';
+import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import { environmentOfWord, isFurther, longName } from '../../shared/replicated/environment-names.ts';
+import { namesEnvironment } from '../../shared/replicated/queries/tags.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 
 /** The fields of an entry or a record that decide which lookups find it, and for how long. */
 export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate' | 'checks' | 'permanent'>;

@@ -3,11 +3,11 @@
  * weight of its record, and warns about each other field whose value the instance will not have.
  */
 
-import { serverOf } from '../../shared/model/drains/servers.ts';
-import { defaultWeight, shownOf } from '../../shared/model/maintenance.ts';
-import type { InstanceRecord, MaintenanceUpdate } from '../../shared/model/records.ts';
-import { clientFields, operatorFields } from '../../shared/model/stored/fields.ts';
-import { sortedJson } from '../../shared/model/validation/json-values.ts';
+import { serverOf } from '../../shared/replicated/drains/servers.ts';
+import { defaultWeight, shownOf } from '../../shared/replicated/maintenance.ts';
+import type { InstanceRecord, MaintenanceUpdate } from '../../shared/replicated/records.ts';
+import { clientFields, operatorFields } from '../../shared/replicated/stored/fields.ts';
+import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import type { FileEntry } from './services-file.ts';
 
 /** These fields only say when and how a record was read. */

@@ -5,10 +5,10 @@
 
 import { mergePatch } from '../../shared/base/merge-patch.ts';
 import { isObject } from '../../shared/consul/file-definitions.ts';
-import { owningNodeKey } from '../../shared/model/access/node-limits.ts';
-import type { InstanceRecord, InstanceUpdate } from '../../shared/model/records.ts';
-import { updatableFields } from '../../shared/model/stored/fields.ts';
-import { sortedJson } from '../../shared/model/validation/json-values.ts';
+import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
+import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
+import { updatableFields } from '../../shared/replicated/stored/fields.ts';
+import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { canHaveHiddenParts, changedFields, differencesBetween } from './changed-fields.ts';
 import type { FileEntry } from './services-file.ts';
 

@@ -1,7 +1,7 @@
 /** An instance that is not permanent belongs to the program that has registered it. Only its lease shows when that program ends. */
 
-import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { sharesAddress } from './lookups.ts';
 import { updateFor } from './read-records.ts';
 import type { FileEntry } from './services-file.ts';

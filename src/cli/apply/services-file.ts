@@ -1,10 +1,10 @@
 import { printable } from '../../shared/base/text/printable.ts';
 import { pastedIn } from '../../shared/base/text/yaml-mistakes.ts';
 import { isObject } from '../../shared/consul/file-definitions.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { Registration, RegistrationBody } from '../../shared/model/records.ts';
-import { isName } from '../../shared/model/validation/registration-schemas.ts';
-import { parseMaintenance } from '../../shared/model/validation/validation.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Registration, RegistrationBody } from '../../shared/replicated/records.ts';
+import { isName } from '../../shared/replicated/validation/registration-schemas.ts';
+import { parseMaintenance } from '../../shared/replicated/validation/validation.ts';
 import { withTimesInSeconds } from '../options/file-times.ts';
 import { placeInPreview } from '../options/ignored-environment.ts';
 import { validRegistration } from '../options/valid-registration.ts';

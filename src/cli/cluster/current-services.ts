@@ -1,10 +1,10 @@
 import { upToDateMs } from '../../member/log/replicated-log.ts';
-import { isBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
-import { membersService } from '../../shared/model/members-service.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { Overview } from '../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
 import { servingOf } from '../../shared/model/verdict.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { isFromMemberFarBehind, type StatusView } from './member-views.ts';
 
 /** What `status` shows besides the members. */

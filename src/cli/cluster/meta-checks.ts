@@ -3,10 +3,10 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
 import { nodeMetaProblems, rightKeysAdvice } from '../../shared/model/consul/environment-keys.ts';
-import { environmentIn, environmentKey, standardEnvironmentIn } from '../../shared/model/consul/meta.ts';
-import { standardEnvironments } from '../../shared/model/environment-names.ts';
 import { environmentOfTag, shortTagProblem, type Tagged, tagProblems } from '../../shared/model/misleading-tags.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import { environmentIn, environmentKey, standardEnvironmentIn } from '../../shared/replicated/consul/meta.ts';
+import { standardEnvironments } from '../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 

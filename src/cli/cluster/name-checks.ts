@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { printable } from '../../shared/base/text/printable.ts';
 import { distinctName, nativeName } from '../../shared/model/consul/native-names.ts';
-import { clashText } from '../../shared/model/consul/spellings.ts';
+import { clashText } from '../../shared/replicated/consul/spellings.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import type { DoctorCheck } from './checks.ts';
 

@@ -11,7 +11,7 @@ import {
   send,
 } from '../../client/rest/requests.ts';
 import { adminTokenOf, tokenPrefix } from '../../server/api/access/secrets.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { MemberFlags } from '../options/config-option.ts';
 import {
   type AddressFlags,

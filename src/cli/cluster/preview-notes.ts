@@ -2,8 +2,8 @@
 
 import { isUnplannedRemoval } from '../../projections/views/facts/preview-loss.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
-import type { Environment } from '../../shared/model/records.ts';
 import { stateText } from '../../shared/model/verdict.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { StatusView } from './member-views.ts';
 
 /** Each note on a lost service takes a request, so only the latest losses get one. */

@@ -7,7 +7,7 @@ import {
   standInFor,
 } from '../../shared/consul/imported.ts';
 import { nativeName } from '../../shared/model/consul/native-names.ts';
-import { membersService } from '../../shared/model/members-service.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
 import type { ConsulApi, ConsulResponse } from '../../sync/consul/consul-api.ts';
 
 /** What the import did with one instance of Consul. */

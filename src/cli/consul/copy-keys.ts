@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { type KeyRights, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
-import { maxOperationsOfOlderReleases } from '../../shared/model/keys/keys.ts';
+import { maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
 import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
 import { OriginError } from '../../sync/origin-error.ts';
 import { CommandError, type ExitCode, exitCodes, originExitCodes } from '../terminal/exit-codes.ts';

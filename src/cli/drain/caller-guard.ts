@@ -1,10 +1,10 @@
 /** Holds a restart back for what callers report. Their alarms are in no log entry, so the guard of the registry ignores them. */
 
 import { currentMs, reportEveryMs } from '../../shared/model/causes/call-reports.ts';
-import { countOf, type Shortfall } from '../../shared/model/drains/guard.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { countOf, type Shortfall } from '../../shared/replicated/drains/guard.ts';
+import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import type { ServiceReport } from './service-report.ts';
 import type { TargetContext, TargetReading } from './target.ts';

@@ -1,6 +1,6 @@
 /** An instance from Consul's API has a hash in its id, but its users know only the id of their file or program. */
 
-import type { InstanceKey } from '../../shared/model/service.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import { type ConnectionFlags, membersIn } from '../options/connection-options.ts';
 import { type DrainClient, isTemporary } from './target.ts';
 

@@ -1,9 +1,9 @@
 /** Says what each kind of evidence proves about a restarted process. docs/restart.md has this table for users. */
 
-import { type CheckRecord, needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import { containerHealthy, engineCheckIdOf } from '../../shared/model/nodes/engine-check.ts';
-import { agentCheckId, isNodeInstance } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { type CheckRecord, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import { containerHealthy, engineCheckIdOf } from '../../shared/replicated/nodes/engine-check.ts';
+import { agentCheckId, isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 export interface RestartEvidence {
   /** Evidence that a process merely runs needs an open port too. */

@@ -1,6 +1,6 @@
-import type { Shortfall } from '../../shared/model/drains/guard.ts';
 import { shortfallText } from '../../shared/model/drains/refusal.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import type { Shortfall } from '../../shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** A refusal by the run itself. Its message says more than its details, so a waiting run prints the message. */
 export class HeldBack extends RegistryError {

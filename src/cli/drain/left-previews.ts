@@ -2,8 +2,8 @@
 
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { nodeKey } from '../../shared/model/nodes/nodes.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { nodeKey } from '../../shared/replicated/nodes/nodes.ts';
 import type { DrainContext } from './progress.ts';
 
 const lookupMs = 2_000;

@@ -1,5 +1,5 @@
-import { agentCheckId, isNodeInstance } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { agentCheckId, isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { Purpose } from './purpose.ts';
 import type { TargetContext, TargetReading } from './target.ts';
 

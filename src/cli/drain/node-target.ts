@@ -4,12 +4,18 @@
  */
 
 import { isNotChecked } from '../../shared/model/checks/not-checked.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../shared/model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../shared/replicated/drains/guard.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import {
+  agentCheckId,
+  agentService,
+  isNodeInstance,
+  nodeKey,
+  nodeNameOf,
+} from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { NodePurposes } from './node-purposes.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';

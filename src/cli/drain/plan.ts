@@ -1,7 +1,7 @@
 /** Reads the arguments and options of `drain`, and rejects those that do not fit together. */
 
-import type { MaintenanceUpdate } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { MaintenanceUpdate } from '../../shared/replicated/records.ts';
 import type { ConnectionFlags } from '../options/connection-options.ts';
 import { nameAndIdOf, parseDurationMs, parseInstanceWords, parseWholeNumber } from '../options/flag-values.ts';
 import { usageError } from '../terminal/exit-codes.ts';

@@ -1,11 +1,11 @@
 /** Tests the main port of an instance from the machine on which `drain` runs. */
 
 import { connect } from 'node:net';
-import { addressOf } from '../../shared/model/drains/addresses.ts';
-import { whyNotCounted } from '../../shared/model/drains/guard.ts';
-import { type Endpoint, endpointsOf, endpointText } from '../../shared/model/endpoints.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import { testPort } from '../../shared/probes/open-port.ts';
+import { addressOf } from '../../shared/replicated/drains/addresses.ts';
+import { whyNotCounted } from '../../shared/replicated/drains/guard.ts';
+import { type Endpoint, endpointsOf, endpointText } from '../../shared/replicated/endpoints.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { isOfEngine } from './evidence.ts';
 
 const answerTimeoutMs = 3_000;

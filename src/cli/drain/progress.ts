@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** What the steps of a drain need from their process. Tests replace the clock. */
 export interface DrainContext {

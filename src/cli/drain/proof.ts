@@ -1,7 +1,7 @@
 /** Judges one instance after the command, by its records and its port. The restarts of instances and nodes share it. */
 
-import { isGuarded } from '../../shared/model/drains/guard.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { isGuarded } from '../../shared/replicated/drains/guard.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { evidenceOf, sendsOwnHeartbeats } from './evidence.ts';
 import { addressIf, untestableAddressOf } from './ports.ts';
 import { downText, Recovery, stretchKeyOf } from './recovery.ts';

@@ -4,11 +4,11 @@
  */
 
 import { isSilentAfter } from '../../shared/model/client-partition.ts';
-import { findSuperseded } from '../../shared/model/drains/addresses.ts';
-import { isGuarded } from '../../shared/model/drains/guard.ts';
-import { shortFailureMs } from '../../shared/model/drains/runs.ts';
-import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { findSuperseded } from '../../shared/replicated/drains/addresses.ts';
+import { isGuarded } from '../../shared/replicated/drains/guard.ts';
+import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
+import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';

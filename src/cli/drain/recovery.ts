@@ -4,10 +4,10 @@
  * the registry observes after the end of the command counts.
  */
 
-import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import { whyNotCounted } from '../../shared/model/drains/guard.ts';
-import { holdMsOf } from '../../shared/model/drains/proof.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import { whyNotCounted } from '../../shared/replicated/drains/guard.ts';
+import { holdMsOf } from '../../shared/replicated/drains/proof.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkReason } from '../terminal/checks.ts';
 
 /** The old process may have sent a heartbeat just before it ended, so its lease needs a further one. */

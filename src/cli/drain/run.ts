@@ -2,7 +2,7 @@
 
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { shortfallIn } from '../../shared/model/drains/refusal.ts';
-import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../shared/model/drains/runs.ts';
+import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../shared/replicated/drains/runs.ts';
 import { hasCode } from './target.ts';
 
 export interface RunUpdate {

@@ -1,13 +1,13 @@
 /** An old id without heartbeats never expires, because its checks reach the new process. That process then has two ids. */
 
 import { shellWord } from '../../shared/base/text/shell-word.ts';
-import { isProbed, needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import { maxNamedInstances } from '../../shared/model/drains/guard.ts';
-import { otherIdsOf } from '../../shared/model/drains/processes.ts';
-import { apartFrom, serverOf } from '../../shared/model/drains/servers.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
-import { checkTargetsKey } from '../../shared/model/nodes/hosted.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { isProbed, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import { maxNamedInstances } from '../../shared/replicated/drains/guard.ts';
+import { otherIdsOf } from '../../shared/replicated/drains/processes.ts';
+import { apartFrom, serverOf } from '../../shared/replicated/drains/servers.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import { checkTargetsKey } from '../../shared/replicated/nodes/hosted-checks.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { sendsOwnHeartbeats } from './evidence.ts';
 import { isAtSiteOf } from './succession.ts';

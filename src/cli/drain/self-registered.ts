@@ -1,12 +1,12 @@
 /** The drain of a node covers only what its agent has registered. */
 
 import { isLoopback } from '../../shared/base/loopback.ts';
-import { countOf, environmentOf, minimumOf } from '../../shared/model/drains/guard.ts';
-import { minimumIn } from '../../shared/model/drains/min-up.ts';
-import { workersOf } from '../../shared/model/drains/servers.ts';
-import { endpointsOf } from '../../shared/model/endpoints.ts';
-import { agentCheckId, isNodeInstance, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { countOf, environmentOf, minimumOf } from '../../shared/replicated/drains/guard.ts';
+import { minimumIn } from '../../shared/replicated/drains/min-up.ts';
+import { workersOf } from '../../shared/replicated/drains/servers.ts';
+import { endpointsOf } from '../../shared/replicated/endpoints.ts';
+import { agentCheckId, isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { recordOf } from './succession.ts';
 import type { DrainClient, DrainRequest } from './target.ts';

@@ -1,11 +1,11 @@
 /** Reads what the guard of the registry does not consider: the alarms of callers, and the restarts of other instances. */
 
-import { isBeyondReadLimit } from '../../shared/model/access/read-limits.ts';
-import { environmentOf } from '../../shared/model/drains/guard.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import { assumedEnvironment, type InstanceRecord } from '../../shared/model/records.ts';
 import { countFailing, type EnvironmentVerdict, verdictsOf } from '../../shared/model/verdict.ts';
+import { environmentOf } from '../../shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../shared/replicated/records.ts';
 import { removalsOf } from './succession.ts';
 import type { TargetContext } from './target.ts';
 

@@ -1,14 +1,14 @@
 /** A process can return from a restart with a new id. It is recognised by its address. */
 
-import { needsHeartbeats } from '../../shared/model/checks/checks.ts';
-import { machineOf, sharesAddress, siteOf } from '../../shared/model/drains/addresses.ts';
-import { isGuarded } from '../../shared/model/drains/guard.ts';
-import { otherIdsOf } from '../../shared/model/drains/processes.ts';
-import { apartFrom, serversOf, workersOf } from '../../shared/model/drains/servers.ts';
-import { startOfCrashLoop } from '../../shared/model/drains/short-failures.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+import { needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import { machineOf, sharesAddress, siteOf } from '../../shared/replicated/drains/addresses.ts';
+import { isGuarded } from '../../shared/replicated/drains/guard.ts';
+import { otherIdsOf } from '../../shared/replicated/drains/processes.ts';
+import { apartFrom, serversOf, workersOf } from '../../shared/replicated/drains/servers.ts';
+import { startOfCrashLoop } from '../../shared/replicated/drains/short-failures.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { type DrainClient, isTemporary } from './target.ts';
 
 /** Returns a removed instance as it was while it served. */

@@ -4,11 +4,12 @@
  */
 
 import { sleep } from '../../client/calls/facilities.ts';
-import { findSuperseded } from '../../shared/model/drains/addresses.ts';
-import { environmentOf, isGuarded, whyNotCounted } from '../../shared/model/drains/guard.ts';
 import { shortfallIn } from '../../shared/model/drains/refusal.ts';
-import { serversOf, workersOf } from '../../shared/model/drains/servers.ts';
-import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../shared/model/records.ts';
+import type { MaintenanceResult } from '../../shared/model/results.ts';
+import { findSuperseded } from '../../shared/replicated/drains/addresses.ts';
+import { environmentOf, isGuarded, whyNotCounted } from '../../shared/replicated/drains/guard.ts';
+import { serversOf, workersOf } from '../../shared/replicated/drains/servers.ts';
+import type { InstanceRecord, MaintenanceUpdate } from '../../shared/replicated/records.ts';
 import { countWithout, hasRoom } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';

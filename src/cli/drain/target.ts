@@ -1,9 +1,9 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
-import { shortfallOf } from '../../shared/model/drains/guard.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import type { DrainGuard, InstanceRecord } from '../../shared/model/records.ts';
+import { shortfallOf } from '../../shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { DrainGuard, InstanceRecord } from '../../shared/replicated/records.ts';
 import type { PortQuestion } from './ports.ts';
 import type { Run } from './run.ts';
 

@@ -3,8 +3,8 @@
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
-import type { Shortfall } from '../../shared/model/drains/guard.ts';
 import { shortfallIn, shortfallText } from '../../shared/model/drains/refusal.ts';
+import type { Shortfall } from '../../shared/replicated/drains/guard.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { HeldBack } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';

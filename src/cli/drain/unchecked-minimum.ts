@@ -1,6 +1,6 @@
 import { isNotChecked } from '../../shared/model/checks/not-checked.ts';
-import { isGuarded } from '../../shared/model/drains/guard.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { isGuarded } from '../../shared/replicated/drains/guard.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { countWithout, hasRoom } from './caller-guard.ts';
 import type { TargetContext } from './target.ts';
 

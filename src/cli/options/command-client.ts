@@ -1,8 +1,8 @@
 import type { FollowOptions, ServiceView } from '../../client/discovery/service-view.ts';
 import { ManifestClient, type ReadRequestOptions } from '../../client/index.ts';
-import { allEnvironments } from '../../shared/model/environment-names.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { allEnvironments } from '../../shared/replicated/environment-names.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /** Makes a filter include the further environments, unless it already says which environments it means. */
 export function inAllEnvironments<Filter extends InstanceFilter>(filter: Filter): Filter {

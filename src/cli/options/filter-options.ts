@@ -1,5 +1,4 @@
 import { Option } from 'commander';
-import { withLongNames } from '../../shared/model/environment-names.ts';
 import { filterHelp } from '../../shared/model/queries/filter-help.ts';
 import {
   type FilterParameter,
@@ -7,8 +6,9 @@ import {
   instanceFilters,
   serviceFilters,
 } from '../../shared/model/queries/query-parameters.ts';
-import { nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { nearestDatacenter } from '../../shared/replicated/datacenters.ts';
+import { withLongNames } from '../../shared/replicated/environment-names.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';
 import { collect, once, parsePair, withoutCommas } from './flag-values.ts';

@@ -1,14 +1,14 @@
 /** Commands use `MANIFEST_ENVIRONMENT` only if it names a preview: for their registrations, and for `get` and `wait`. */
 
 import { printable } from '../../shared/base/text/printable.ts';
+import { emptyVariableProblem, inOwnPreview } from '../../shared/model/own-preview.ts';
 import {
   environmentProblem,
   isPreview,
   looksLikePreview,
   parseEnvironment,
-} from '../../shared/model/environment-names.ts';
-import { emptyVariableProblem, inOwnPreview } from '../../shared/model/own-preview.ts';
-import type { Environment, Metadata } from '../../shared/model/records.ts';
+} from '../../shared/replicated/environment-names.ts';
+import type { Environment, Metadata } from '../../shared/replicated/records.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
 /** Returns the preview that `MANIFEST_ENVIRONMENT` names, or `undefined` for any other value. */

@@ -6,7 +6,7 @@ import { warnFirst } from '../../client/calls/warnings.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { needsClusterSecret, ownUrlOf } from '../../server/config/security.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { InstalledFiles } from './installed-files.ts';
 import { needsToken } from './member-token.ts';
 

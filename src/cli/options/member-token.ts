@@ -1,6 +1,6 @@
 import { type FetchOptions, request } from '../../client/rest/requests.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
  * Whether a member has refused a request for lack of a token. `details.node` distinguishes the 401 of a member from

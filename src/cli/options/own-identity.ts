@@ -1,5 +1,5 @@
 import { bearerToken } from '../../client/calls/token.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { type ConnectionFlags, membersIn, readCa, tokenOf } from './connection-options.ts';
 import { parseDurationMs } from './flag-values.ts';
 import { identityAt } from './member-token.ts';

@@ -5,7 +5,7 @@ import { mergePatch } from '../../shared/base/merge-patch.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { parseJsonText } from '../../shared/base/text/json-text.ts';
 import { decodeSavedText } from '../../shared/base/text/saved-text.ts';
-import { checkTypes, isProbed } from '../../shared/model/checks/checks.ts';
+import { checkTypes, isProbed } from '../../shared/replicated/checks/checks.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';

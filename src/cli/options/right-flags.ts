@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { longName } from '../../shared/model/environment-names.ts';
-import type { Rights } from '../../shared/model/tokens.ts';
+import type { Rights } from '../../shared/replicated/access/tokens.ts';
+import { longName } from '../../shared/replicated/environment-names.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { collect } from './flag-values.ts';
 

@@ -1,6 +1,7 @@
-import { completeTtl, defaultTtlPolicy, maxTtlSeconds } from '../../shared/model/lease-times.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { parseRegistration, parseRegistrationBody } from '../../shared/model/validation/validation.ts';
+import { completeTtl, defaultTtlPolicy } from '../../shared/model/lease-times.ts';
+import { parseRegistration, parseRegistrationBody } from '../../shared/model/validation/instance-requests.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import { maxTtlSeconds } from '../../shared/replicated/records.ts';
 
 const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: maxTtlSeconds };
 

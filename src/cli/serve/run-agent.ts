@@ -25,7 +25,7 @@ import { version } from '../../shared/base/runtime/version.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { literalProblem } from '../../shared/base/text/literal-text.ts';
-import { nodeNames } from '../../shared/model/nodes/nodes.ts';
+import { nodeNames } from '../../shared/replicated/nodes/nodes.ts';
 import { agentVariableWarning } from '../options/ignored-environment.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, orUsageError, usageError } from '../terminal/exit-codes.ts';

@@ -1,7 +1,8 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
-import { allNodes, nodeOfRecord } from '../../shared/model/nodes/nodes.ts';
-import { type IdentityRecord, matchesPattern } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
+import { allNodes, nodeOfRecord } from '../../shared/model/nodes/node-records.ts';
+import { matchesPattern } from '../../shared/replicated/access/tokens.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { GivenInvitation } from './given-invitation.ts';

@@ -4,8 +4,9 @@ import { get } from 'node:https';
 import { Readable } from 'node:stream';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
 import { hashOf, pinOf } from '../../server/api/access/secrets.ts';
-import { invitationIdOf, nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitations.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitation-service.ts';
+import { invitationIdOf } from '../../shared/replicated/access/node-invitations.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 
 export { newToken as newHostToken } from '../../server/api/access/secrets.ts';

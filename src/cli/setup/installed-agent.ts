@@ -5,7 +5,7 @@ import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { askAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';

@@ -2,9 +2,9 @@
 
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
-import { datacenterKeywords } from '../../shared/model/regions/datacenters.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { sourceName } from '../../shared/model/validation/source-requests.ts';
+import { datacenterKeywords } from '../../shared/replicated/datacenters.ts';
 import { regionText } from '../../sync/regions/region-errors.ts';
 import { regionTransport } from '../../sync/regions/region-transport.ts';
 import { loadToken } from '../options/connection-options.ts';

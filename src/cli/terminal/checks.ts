@@ -1,6 +1,7 @@
 import { resultText } from '../../shared/model/differences.ts';
-import { silenceText, silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
+import { silenceText } from '../../shared/replicated/causes/recorded-reasons.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 type Checked = Pick<InstanceRecord, 'checks' | 'metadata'>;
 

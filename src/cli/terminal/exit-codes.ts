@@ -2,7 +2,7 @@ import { isForeign, isUntrusted } from '../../client/calls/call-errors.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { OriginFailure } from '../../sync/origin-error.ts';
 
 /** Scripts use these exit codes to find out why a command failed. */

@@ -1,11 +1,12 @@
-import { type ClusterEvent, disturbances } from '../../shared/model/causes/cluster-events.ts';
-import { readReason } from '../../shared/model/causes/recorded-reasons.ts';
+import { disturbances } from '../../shared/model/causes/disturbances.ts';
 import { commonDifferences } from '../../shared/model/differences.ts';
 import { drainedNodeOf } from '../../shared/model/drains/drained-node.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import { agentCheckId, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
+import { readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { localDatacenter } from '../../shared/replicated/datacenters.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { agentCheckId, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { checkReason } from './checks.ts';
 import { type CommandIo, widthOf } from './command-io.ts';
 import { type Column, localTime, renderTable } from './output.ts';

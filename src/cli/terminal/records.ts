@@ -1,11 +1,11 @@
 import { hasOwnHeartbeats, isNotChecked, noneDeclared, notChecked } from '../../shared/model/checks/not-checked.ts';
-import { minUpOf } from '../../shared/model/drains/guard.ts';
-import { isFurther } from '../../shared/model/environment-names.ts';
-import { defaultWeight } from '../../shared/model/maintenance.ts';
-import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import { isDefaultCheck, keysFromDefaults } from '../../shared/model/nodes/service-defaults.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { localDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { localDatacenter } from '../../shared/replicated/datacenters.ts';
+import { minUpOf } from '../../shared/replicated/drains/min-up.ts';
+import { isFurther } from '../../shared/replicated/environment-names.ts';
+import { defaultWeight } from '../../shared/replicated/maintenance.ts';
+import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import { isDefaultCheck, keysFromDefaults } from '../../shared/replicated/nodes/service-defaults.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkProblem } from './checks.ts';
 import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
 

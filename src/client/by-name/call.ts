@@ -4,8 +4,8 @@
  * `test/client-cases/call-cases.json`.
  */
 
-import { clashText } from '../../shared/model/consul/spellings.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { clashText } from '../../shared/replicated/consul/spellings.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Balancer, Target } from './balancer.ts';
 import { LinkedInstance } from './linked-instance.ts';
 import { isShortage, isUnseen, isUnserved, type Outcome } from './outcomes.ts';

@@ -2,8 +2,8 @@
 
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
-import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import { queryCopy } from '../calls/arguments.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';

@@ -1,5 +1,5 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 
 /** Each followed service has a watch. Beyond this number, the views for which no call waits are closed. */

@@ -1,5 +1,5 @@
 import type { CallFailure, CallReport, InstanceCalls } from '../../shared/model/causes/call-reports.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure. */
 const olderKinds: Partial<Record<CallFailure, CallFailure | null>> = {

@@ -13,7 +13,7 @@ import {
   minFailures,
   reportEveryMs,
 } from '../../shared/model/causes/call-reports.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { AttemptListener, Balancer, Target } from './balancer.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';

@@ -1,7 +1,7 @@
 /** Connects reporters with a client, which gives them their name and sends their reports. */
 
 import type { CallingService } from '../../shared/model/causes/call-reports.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { withId } from '../calls/arguments.ts';
 import { type Facilities, systemFacilities } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 

@@ -1,10 +1,10 @@
 /** Decides which URLs belong to a service, and translates the URL of an instance into one of its service. */
 
 import { RecentMap } from '../../shared/base/recent-map.ts';
-import { meantByName } from '../../shared/model/consul/spellings.ts';
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { nameQuestion } from '../../shared/model/validation/meant-name.ts';
+import { meantByName } from '../../shared/replicated/consul/spellings.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { nameQuestion } from '../../shared/replicated/validation/meant-name.ts';
 
 const serviceName = /^[a-z0-9-]+$/;
 

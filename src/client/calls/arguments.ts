@@ -1,11 +1,11 @@
 import type { WhyQuery } from '../../shared/model/causes/explanation.ts';
-import { isShortReason, maxReasonCharacters } from '../../shared/model/causes/reasons.ts';
-import { maxMinUp } from '../../shared/model/drains/guard.ts';
-import { withLongNames } from '../../shared/model/environment-names.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import { checkFilters, isTime } from '../../shared/model/queries/query-parameters.ts';
-import type { HeartbeatTarget } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { isShortReason, maxReasonCharacters } from '../../shared/replicated/causes/reasons.ts';
+import { maxMinUp } from '../../shared/replicated/drains/min-up.ts';
+import { withLongNames } from '../../shared/replicated/environment-names.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 

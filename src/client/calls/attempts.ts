@@ -1,5 +1,5 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { atLeast, checkOptionNames } from './arguments.ts';
 import {
   asRegistryError,

@@ -1,5 +1,5 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { type ErrorProblem, RegistryError } from '../../shared/model/errors.ts';
+import { type ErrorProblem, RegistryError } from '../../shared/replicated/errors.ts';
 
 /** Whether another member may be able to serve the request. */
 export function isWorthAnother({ code }: RegistryError): boolean {

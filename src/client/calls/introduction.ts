@@ -1,5 +1,5 @@
-import type { RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../shared/model/service.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Reachable } from './member.ts';
 
 /** Who a member says it is. A discovered address gets no token until it has named the expected member and cluster. */

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
  * A copy of the object as JSON represents it. All protocols then send the same values, and the caller can change its own objects

@@ -3,9 +3,10 @@
  * caller meant. These functions refuse such input before it is sent. The registry validates the rest.
  */
 
-import { withLongNames } from '../../shared/model/environment-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { ClaimKey, ClaimRequest, ClaimWait, LocksQuery, Revocation } from '../../shared/model/locks/locks.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, Revocation } from '../../shared/model/locks/lock-service.ts';
+import { withLongNames } from '../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { LocksQuery } from '../../shared/replicated/locks/locks.ts';
 import { checkText } from './arguments.ts';
 
 type Field = keyof (ClaimRequest & ClaimWait & LocksQuery & Revocation);

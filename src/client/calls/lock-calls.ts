@@ -1,13 +1,7 @@
-import { RegistryError } from '../../shared/model/errors.ts';
-import type {
-  ClaimRecord,
-  ClaimWait,
-  LockRecord,
-  LockService,
-  LocksPage,
-  LocksQuery,
-} from '../../shared/model/locks/locks.ts';
+import type { ClaimWait, LockService, LocksPage } from '../../shared/model/locks/lock-service.ts';
 import type { CallOptions, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ClaimRecord, LockRecord, LocksQuery } from '../../shared/replicated/locks/locks.ts';
 import { newIdempotencyKey } from './arguments.ts';
 import { type Attempts, type Rules, read, shareOfWait } from './attempts.ts';
 import { isMembersNotFound } from './call-errors.ts';

@@ -1,4 +1,4 @@
-import type { LockService } from '../../shared/model/locks/locks.ts';
+import type { LockService } from '../../shared/model/locks/lock-service.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type {
   CallOptions,
@@ -8,7 +8,7 @@ import type {
   RegistryService,
   ServedOptions,
 } from '../../shared/model/service.ts';
-import type { SourceService } from '../../shared/model/sources/sources.ts';
+import type { SourceService } from '../../shared/model/sources/source-service.ts';
 
 /**
  * One member of the registry over one protocol. Each call is a single attempt within `timeoutMs`; `RegistryCalls` repeats

@@ -1,6 +1,6 @@
 import { backoffMs, jittered } from '../../shared/base/backoff.ts';
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../shared/model/service.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import type { Facilities } from './facilities.ts';
 import { introductionOf, type MemberIntroduction, statusOfFound } from './introduction.ts';
 import type { ClientTransport, Reachable, RemoteMember } from './member.ts';

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { ReadResponse } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
  * Yields the response for each page of a list.

@@ -1,12 +1,9 @@
 import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
-import { withLongNames } from '../../shared/model/environment-names.ts';
-import { type ErrorProblem, RegistryError } from '../../shared/model/errors.ts';
-import type { ExpectationResult } from '../../shared/model/expectation.ts';
 import type { FigureHistory } from '../../shared/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
-import type { LockService } from '../../shared/model/locks/locks.ts';
+import type { LockService } from '../../shared/model/locks/lock-service.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../shared/model/overview.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { checkFilters } from '../../shared/model/queries/query-parameters.ts';
@@ -15,23 +12,18 @@ import type {
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
-  HeartbeatTarget,
-  InstanceRecord,
   MaintenanceResult,
-  RegistrationResult,
   ResignationResult,
   WatchEvent,
-} from '../../shared/model/records.ts';
+} from '../../shared/model/results.ts';
 import type {
   CallOptions,
   CapabilityQuery,
   CatalogPage,
-  CatalogQuery,
   ClusterService,
   ClusterStatus,
   ClusterWatchQuery,
   HealthReport,
-  InstanceFilter,
   InstancePage,
   InstanceWatchQuery,
   ListQuery,
@@ -40,7 +32,12 @@ import type {
   RegistryService,
   StatusOptions,
 } from '../../shared/model/service.ts';
-import type { SourceService } from '../../shared/model/sources/sources.ts';
+import type { SourceService } from '../../shared/model/sources/source-service.ts';
+import { withLongNames } from '../../shared/replicated/environment-names.ts';
+import { type ErrorProblem, RegistryError } from '../../shared/replicated/errors.ts';
+import type { ExpectationResult } from '../../shared/replicated/expectation.ts';
+import type { CatalogQuery, InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { HeartbeatTarget, InstanceRecord, RegistrationResult } from '../../shared/replicated/records.ts';
 import {
   checkGuard,
   checkInstance,

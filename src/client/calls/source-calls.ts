@@ -1,13 +1,7 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
-import {
-  countItems,
-  type OpenSourceResult,
-  type SourceChange,
-  type SourceChangeResult,
-  type SourceRecord,
-  type SourceService,
-} from '../../shared/model/sources/sources.ts';
+import type { OpenSourceResult, SourceChangeResult, SourceService } from '../../shared/model/sources/source-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { countItems, type SourceChange, type SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { checkLeaseId, checkText } from './arguments.ts';
 import { type Attempts, type Rules, read } from './attempts.ts';
 import { isMembersNotFound, isUnknown } from './call-errors.ts';

@@ -1,4 +1,4 @@
-import { invalidParameter } from '../../shared/model/errors.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
 
 export type TokenSource = string | (() => string | Promise<string>) | null | undefined;
 

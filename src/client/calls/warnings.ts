@@ -1,7 +1,7 @@
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { printable, printableLines } from '../../shared/base/text/printable.ts';
 import { emptyVariableProblem, sharedLockNotice } from '../../shared/model/own-preview.ts';
-import type { Environment, RegistrationBody, RegistrationResult } from '../../shared/model/records.ts';
+import type { Environment, RegistrationBody, RegistrationResult } from '../../shared/replicated/records.ts';
 
 /** The texts that were logged last. Their number is limited, because they name services, and names can keep changing. */
 const reported = new RecentMap<string, true>(2_000);

@@ -1,7 +1,7 @@
-import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { ClusterWatchEvent } from '../../shared/model/records.ts';
+import type { ClusterWatchEvent } from '../../shared/model/results.ts';
 import type { ClusterWatchQuery } from '../../shared/model/service.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
 
 /** Returns the visibility that the first event of a stream, `synced` or `progress` names. The default one is empty. */
 export function visibilityIn(event: StreamedEvent): string {

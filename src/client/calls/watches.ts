@@ -1,6 +1,6 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type { ClusterWatchQuery, WatchOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
 import {

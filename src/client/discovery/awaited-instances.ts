@@ -8,9 +8,10 @@ import {
   isSilentAfter,
   standInOf,
 } from '../../shared/model/client-partition.ts';
-import { environmentOf } from '../../shared/model/drains/guard.ts';
-import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../shared/model/records.ts';
-import { isServing, isTakenAsUp } from '../../shared/model/traffic.ts';
+import type { ChangeEvent, WatchedRecord } from '../../shared/model/results.ts';
+import { isServing, isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { environmentOf } from '../../shared/replicated/drains/guard.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { InstanceTable } from './instance-table.ts';
 

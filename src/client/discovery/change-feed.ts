@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /** Describes an instance that was added to a view, changed in it, or removed from it. */
 export interface ViewChange {

@@ -1,4 +1,5 @@
-import type { CopyAge, InstanceRecord } from '../../shared/model/records.ts';
+import type { CopyAge } from '../../shared/model/results.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /** Remembers when the copy of each peer region was last known to equal that region, on the client's clock. */
 export class CopyTimes {

@@ -1,5 +1,5 @@
-import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
 import { stepsOf } from '../../shared/model/selector/reach.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import type { RecordChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 import { environmentOf } from './own-environment.ts';

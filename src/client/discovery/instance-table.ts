@@ -1,5 +1,5 @@
-import { healthOrder } from '../../shared/model/maintenance.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { healthOrder } from '../../shared/replicated/maintenance.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 const none: readonly InstanceRecord[] = Object.freeze([]);
 

@@ -1,6 +1,6 @@
-import { invalidParameter } from '../../shared/model/errors.ts';
-import { electionOf } from '../../shared/model/locks/election-groups.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
+import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /**
  * Returns the leader among the instances of one service.

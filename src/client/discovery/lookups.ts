@@ -1,11 +1,12 @@
 /** Lookups that stay in an environment. `own-environment.ts` has the rule. */
 
 import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
-import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
-import { nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
 import { nearestRecords } from '../../shared/model/regions/nearest.ts';
 import { isReached, reachedAmong } from '../../shared/model/selector/reach.ts';
-import type { InstanceFilter, ReadOptions } from '../../shared/model/service.ts';
+import type { ReadOptions } from '../../shared/model/service.ts';
+import { nearestDatacenter } from '../../shared/replicated/datacenters.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import { fetchPages } from '../calls/pages.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { environmentOf, ownFilterOf, widened } from './own-environment.ts';

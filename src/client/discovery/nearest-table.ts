@@ -1,6 +1,6 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import { nearestRecords, preferenceOf } from '../../shared/model/regions/nearest.ts';
-import { conditionOfRecord } from '../../shared/model/traffic.ts';
+import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { RecordChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 

@@ -5,17 +5,22 @@
  * With `datacenter: 'nearest'`, the client searches all regions for its environment before it falls back.
  */
 
-import { environmentProblem, isFurther, isPreview, parseEnvironment } from '../../shared/model/environment-names.ts';
-import { invalidParameter } from '../../shared/model/errors.ts';
-import { electionOf } from '../../shared/model/locks/election-groups.ts';
-import type { Environment, InstanceRecord } from '../../shared/model/records.ts';
 import {
   allDatacenters,
   datacenterOf,
   nearestDatacenter,
   regionsPhraseOf,
-} from '../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+} from '../../shared/replicated/datacenters.ts';
+import {
+  environmentProblem,
+  isFurther,
+  isPreview,
+  parseEnvironment,
+} from '../../shared/replicated/environment-names.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
+import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 
 /**
  * @param setting the name of the option or variable, for the error

@@ -1,5 +1,5 @@
 import type { StatusGroup, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { ChangeEvent, WatchEvent, WatchedRecord } from '../../shared/model/records.ts';
+import type { ChangeEvent, WatchEvent, WatchedRecord } from '../../shared/model/results.ts';
 
 const changed: readonly string[] = Object.freeze(['status']);
 

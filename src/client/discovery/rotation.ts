@@ -1,9 +1,9 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
-import { meantByName } from '../../shared/model/consul/spellings.ts';
-import { defaultWeight } from '../../shared/model/maintenance.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import { chosenRecords } from '../../shared/model/traffic.ts';
+import { meantByName } from '../../shared/replicated/consul/spellings.ts';
+import { defaultWeight } from '../../shared/replicated/maintenance.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /** A rotation remembers at most this many services. A service that it has forgotten begins again at a random instance. */
 const maxServices = 10_000;

@@ -1,8 +1,9 @@
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
 import { rejectFilters } from '../../shared/model/queries/query-parameters.ts';
-import type { Environment, InstanceRecord, WatchEvent } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';

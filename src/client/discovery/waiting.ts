@@ -1,10 +1,11 @@
-import { clashText } from '../../shared/model/consul/spellings.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
 import { checkFilters, rejectFilters } from '../../shared/model/queries/query-parameters.ts';
-import type { Environment, InstanceRecord, Status } from '../../shared/model/records.ts';
-import type { InstanceFilter, ReadOptions } from '../../shared/model/service.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
-import { nameQuestion } from '../../shared/model/validation/meant-name.ts';
+import type { ReadOptions } from '../../shared/model/service.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { clashText } from '../../shared/replicated/consul/spellings.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment, InstanceRecord, Status } from '../../shared/replicated/records.ts';
+import { nameQuestion } from '../../shared/replicated/validation/meant-name.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { Ending } from '../calls/ending.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';

@@ -20,9 +20,9 @@ import {
 import { schema } from '../../shared/grpc-messages/schema.ts';
 import { sourcesServiceName } from '../../shared/grpc-messages/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../shared/grpc-messages/watch-messages.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { maxTimerMs, systemFacilities } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';

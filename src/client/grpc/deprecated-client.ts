@@ -6,18 +6,12 @@ import type {
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
-  HeartbeatTarget,
-  InstanceRecord,
-  RegistrationBody,
-  RegistrationResult,
   WatchEvent,
-} from '../../shared/model/records.ts';
+} from '../../shared/model/results.ts';
 import type {
   CallOptions,
   ClusterStatus,
   HealthReport,
-  InstanceFilter,
-  InstanceKey,
   InstancePage,
   ListQuery,
   ReadOptions,
@@ -26,6 +20,13 @@ import type {
   WatchOptions,
   WatchQuery,
 } from '../../shared/model/service.ts';
+import type { InstanceFilter, InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type {
+  HeartbeatTarget,
+  InstanceRecord,
+  RegistrationBody,
+  RegistrationResult,
+} from '../../shared/replicated/records.ts';
 import type { FollowOptions, ServiceView } from '../discovery/service-view.ts';
 import { DependenciesNotReadyError, type Resolved, type WaitOptions } from '../discovery/waiting.ts';
 import { ManifestClient } from '../manifest-client.ts';

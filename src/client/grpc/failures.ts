@@ -1,7 +1,7 @@
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import { datesAdvice } from '../../shared/base/trust.ts';
 import { fromTrailer } from '../../shared/grpc-messages/error-detail.ts';
-import { type ErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import { type ErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 
 const codeOfStatus: Readonly<Partial<Record<grpcStatus, ErrorCode>>> = {
   [grpcStatus.INVALID_ARGUMENT]: 'validation_error',

@@ -5,7 +5,7 @@
  */
 import protobuf from 'protobufjs';
 import { memoize } from '../../shared/base/memoize.ts';
-import { invalidField, type RegistryError } from '../../shared/model/errors.ts';
+import { invalidField, type RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
  * The number of fields that each message of a request has in the oldest release that serves the request. Every member

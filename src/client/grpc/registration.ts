@@ -1,17 +1,17 @@
 import { schema } from '../../shared/grpc-messages/schema.ts';
 import { toUpdateRequest, type UpdateRequest } from '../../shared/grpc-messages/update-messages.ts';
-import type { NodeMaintenanceUpdate } from '../../shared/model/drains/node-drains.ts';
-import type { RestartRun } from '../../shared/model/drains/runs.ts';
-import { invalidField } from '../../shared/model/errors.ts';
-import type { Expectation } from '../../shared/model/expectation.ts';
+import type { NodeMaintenanceUpdate } from '../../shared/replicated/drains/node-request.ts';
+import type { RestartRun } from '../../shared/replicated/drains/runs.ts';
+import { invalidField } from '../../shared/replicated/errors.ts';
+import type { Expectation } from '../../shared/replicated/expectation.ts';
 import type {
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
   RegistrationBody,
   RegistrationResult,
-} from '../../shared/model/records.ts';
-import { type Field, fields, updatableFields } from '../../shared/model/stored/fields.ts';
+} from '../../shared/replicated/records.ts';
+import { type Field, fields, updatableFields } from '../../shared/replicated/stored/fields.ts';
 
 /**
  * The type of each field. Fields that only the registry sets are ignored, so that a program can send back a record that

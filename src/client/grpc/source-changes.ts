@@ -1,5 +1,6 @@
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { SourceChange, SourceChangeResult, SourceInstance } from '../../shared/model/sources/sources.ts';
+import type { SourceChangeResult } from '../../shared/model/sources/source-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { SourceChange, SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import { checkMaintenance, checkRegistration } from './registration.ts';
 
 const statuses: readonly unknown[] = [undefined, 'up', 'unhealthy', 'unknown'];

@@ -1,5 +1,5 @@
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
-import type { ClaimRecord, LockKey } from '../../shared/model/locks/locks.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { ClaimRecord, LockKey } from '../../shared/replicated/locks/locks.ts';
 import { atLeast } from '../calls/arguments.ts';
 import { closedError } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';

@@ -1,6 +1,6 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
-import type { ClaimRecord } from '../../shared/model/locks/locks.ts';
+import type { ClaimRecord } from '../../shared/replicated/locks/locks.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { KeptClaim } from './kept-claim.ts';
 import { Tenure } from './tenure.ts';

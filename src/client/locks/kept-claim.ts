@@ -1,5 +1,6 @@
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { ClaimKey, ClaimRecord, ClaimRequest } from '../../shared/model/locks/locks.ts';
+import type { ClaimKey, ClaimRequest } from '../../shared/model/locks/lock-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ClaimRecord } from '../../shared/replicated/locks/locks.ts';
 import { newIdempotencyKey } from '../calls/arguments.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';

@@ -1,5 +1,6 @@
-import { invalidParameter } from '../../shared/model/errors.ts';
-import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../shared/model/records.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
+import type { HeartbeatTarget, RegistrationBody, Resignation } from '../../shared/replicated/records.ts';
 import { isLost, isMismatch } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';

@@ -1,5 +1,5 @@
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
-import type { RegistrationBody } from '../../shared/model/records.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../shared/replicated/records.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
 import { isUnknown, throwUnlessGone } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';

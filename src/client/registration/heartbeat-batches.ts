@@ -1,5 +1,6 @@
-import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
-import type { HeartbeatFailure, HeartbeatTarget } from '../../shared/model/records.ts';
+import type { HeartbeatFailure } from '../../shared/model/results.ts';
+import { isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
+import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 
 /** The size of a batch stays well below the 5,000 heartbeats that members accept in one request. */

@@ -1,4 +1,4 @@
-import type { InstanceKey } from '../../shared/model/service.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
 
 /** Counts the results of one instance's heartbeats, and reports failures and recoveries to the program's hooks. */

@@ -1,7 +1,7 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { RegistrationResult } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { RegistrationResult } from '../../shared/replicated/records.ts';
 import { warn } from '../calls/warnings.ts';
 
 /** After this many failures in a row, the instance may soon be unhealthy. */

@@ -1,16 +1,16 @@
-import { asReason } from '../../shared/model/causes/reasons.ts';
-import { serverKey } from '../../shared/model/drains/servers.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import type { DeregistrationResult } from '../../shared/model/results.ts';
+import type { CallOptions } from '../../shared/model/service.ts';
+import { asReason } from '../../shared/replicated/causes/reasons.ts';
+import { serverKey } from '../../shared/replicated/drains/servers.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type {
   Deregistration,
-  DeregistrationResult,
   HeartbeatTarget,
   InstanceRecord,
   InstanceUpdate,
   RegistrationBody,
   RegistrationResult,
-} from '../../shared/model/records.ts';
-import type { CallOptions } from '../../shared/model/service.ts';
+} from '../../shared/replicated/records.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
 import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
 import { onAbort } from '../calls/ending.ts';

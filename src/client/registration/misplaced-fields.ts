@@ -1,5 +1,5 @@
-import { invalidParameter } from '../../shared/model/errors.ts';
-import { clientFields } from '../../shared/model/stored/fields.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
+import { clientFields } from '../../shared/replicated/stored/fields.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 
 /** The parts of a registration that Python takes as keyword arguments. The required parts cannot be misplaced unnoticed. */

@@ -1,6 +1,7 @@
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { DeregistrationResult, RegistrationBody } from '../../shared/model/records.ts';
+import type { DeregistrationResult } from '../../shared/model/results.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../shared/replicated/records.ts';
 import { minAttemptMs } from '../calls/attempts.ts';
 import { isWorthAnother, throwUnlessGone } from '../calls/call-errors.ts';
 import { sleep } from '../calls/facilities.ts';

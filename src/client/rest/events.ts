@@ -1,7 +1,8 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
-import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { InstanceRecord, WatchedRecord } from '../../shared/model/records.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
+import { isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { partsOf } from './requests.ts';
 
 /** This limit protects against a foreign server. The registry's events are much shorter. */

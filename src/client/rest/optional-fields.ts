@@ -1,6 +1,6 @@
-import { allEnvironments } from '../../shared/model/environment-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { allEnvironments } from '../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { isWrongQuery } from '../calls/call-errors.ts';
 
 /**

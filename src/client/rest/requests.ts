@@ -1,6 +1,6 @@
 import { datesAdvice } from '../../shared/base/trust.ts';
-import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
+import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import { untrustedCodes } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';

@@ -1,21 +1,10 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
-import type { NodeMaintenanceUpdate } from '../../shared/model/drains/node-drains.ts';
-import { invalidField, invalidParameter, RegistryError } from '../../shared/model/errors.ts';
-import type { Expectation } from '../../shared/model/expectation.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
-import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../shared/model/locks/locks.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait } from '../../shared/model/locks/lock-service.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
-import type {
-  Deregistration,
-  InstanceRecord,
-  InstanceUpdate,
-  MaintenanceResult,
-  MaintenanceUpdate,
-  RegistrationResult,
-  Resignation,
-} from '../../shared/model/records.ts';
+import type { MaintenanceResult } from '../../shared/model/results.ts';
 import type {
   CallOptions,
   ClusterWatchQuery,
@@ -24,7 +13,20 @@ import type {
   ReadResponse,
   ServiceSummary,
 } from '../../shared/model/service.ts';
-import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../shared/model/sources/sources.ts';
+import type { OpenSourceRequest } from '../../shared/model/sources/source-service.ts';
+import type { NodeMaintenanceUpdate } from '../../shared/replicated/drains/node-request.ts';
+import { invalidField, invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
+import type { Expectation } from '../../shared/replicated/expectation.ts';
+import type { LockKey } from '../../shared/replicated/locks/locks.ts';
+import type {
+  Deregistration,
+  InstanceRecord,
+  InstanceUpdate,
+  MaintenanceUpdate,
+  RegistrationResult,
+  Resignation,
+} from '../../shared/replicated/records.ts';
+import type { SourceChange, SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
 import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { parseEvents } from './events.ts';

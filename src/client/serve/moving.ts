@@ -2,8 +2,8 @@
 
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { interfaceAddresses } from '../../shared/base/own-address.ts';
-import { endpointText } from '../../shared/model/endpoints.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { warn } from '../calls/warnings.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
 

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
-import { invalidParameter, RegistryError } from '../../shared/model/errors.ts';
+import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 

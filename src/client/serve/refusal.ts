@@ -3,7 +3,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { markOf, refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../shared/model/served-as.ts';
+import { refusalHeader, refusalStatus, serviceHeader } from '../../shared/model/served-as.ts';
+import { markOf, servedAsKey } from '../../shared/replicated/drains/served-mark.ts';
 
 /** A caller has this time to read the refusal of an upgrade and to close its connection. */
 const lingerMs = 5_000;

@@ -1,7 +1,7 @@
 /** Waits until a server accepts connections. */
 
 import type { Server } from 'node:http';
-import { invalidParameter } from '../../shared/model/errors.ts';
+import { invalidParameter } from '../../shared/replicated/errors.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
 

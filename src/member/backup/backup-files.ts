@@ -20,7 +20,7 @@ import {
 import { StorageDamagedError } from '../../consensus/storage/storage.ts';
 import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
-import { firstIndexAfterBackup, indexOfRevision } from '../../shared/model/consul/indexes.ts';
+import { firstIndexAfterBackup, indexOfRevision } from '../../shared/replicated/consul/indexes.ts';
 import { revisionAtFounding } from '../../state/registry/founding-numbers.ts';
 import { latestLevel, UnsupportedLevelError } from '../../state/registry/levels.ts';
 import {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { makeDirectory } from '../../consensus/storage/make-directory.ts';
 import type { Clock } from '../../shared/base/clock.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { saveBackup } from './backup-files.ts';
 import { BackupRoom, type DataDisk, NoRoomError } from './backup-room.ts';
 

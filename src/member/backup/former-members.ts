@@ -2,8 +2,8 @@ import type { Logger } from 'pino';
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Membership } from '../../consensus/raft/types.ts';
 import type { Clock } from '../../shared/base/clock.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { membersService } from '../../shared/model/members-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
 import { memberInstance } from '../context/members-service.ts';
 import type { LocalRegistry } from '../service/local-registry.ts';
 

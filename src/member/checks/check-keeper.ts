@@ -23,12 +23,12 @@
  */
 
 import { backoffMs } from '../../shared/base/backoff.ts';
-import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/model/checks/checks.ts';
 import { Streak } from '../../shared/model/checks/thresholds.ts';
-import type { Endpoint } from '../../shared/model/endpoints.ts';
-import type { CheckReport, Instance } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/replicated/checks/checks.ts';
+import type { Endpoint } from '../../shared/replicated/endpoints.ts';
+import type { CheckReport, Instance } from '../../shared/replicated/machine.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import { removalByCheck } from '../../state/registry/check-states.ts';
 import { maxReportsPerCommand } from '../../state/registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';

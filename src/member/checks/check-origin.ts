@@ -1,11 +1,11 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
-import { type Check, isProbed } from '../../shared/model/checks/checks.ts';
-import { nodeOf } from '../../shared/model/consul/shown-service.ts';
-import { endpointOf, endpointsOf, endpointText } from '../../shared/model/endpoints.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { Registration } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
-import { sealed } from '../../shared/model/validation/validation.ts';
+import { type Check, isProbed } from '../../shared/replicated/checks/checks.ts';
+import { nodeOf } from '../../shared/replicated/consul/compat.ts';
+import { endpointOf, endpointsOf, endpointText } from '../../shared/replicated/endpoints.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import { sealed } from '../../shared/replicated/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import { isOnOneMachine } from './probers.ts';

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { ChecksConfirmed, ConfirmChecks } from '../../consensus/transport/transport.ts';
-import { asOutput, type CheckResult, checkStatuses } from '../../shared/model/checks/checks.ts';
+import { asOutput } from '../../shared/model/checks/probe-results.ts';
+import { type CheckResult, checkStatuses } from '../../shared/replicated/checks/checks.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 /** Names a check by its place in the state. Members exchange no targets, so no member can tell another where to connect. */

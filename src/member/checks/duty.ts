@@ -1,5 +1,5 @@
-import type { Check, CheckOrigin } from '../../shared/model/checks/checks.ts';
 import type { Streak } from '../../shared/model/checks/thresholds.ts';
+import type { Check, CheckOrigin } from '../../shared/replicated/checks/checks.ts';
 import type { CheckPlace } from './confirmations.ts';
 
 /** One check that this member is in charge of. Its times are on the clock of the `CheckKeeper`. */

@@ -1,6 +1,7 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
-import { asOutput, type CheckResult, isProbed, type ProbeResult } from '../../shared/model/checks/checks.ts';
+import { asOutput, type ProbeResult } from '../../shared/model/checks/probe-results.ts';
+import { type CheckResult, isProbed } from '../../shared/replicated/checks/checks.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { type CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';

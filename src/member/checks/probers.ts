@@ -1,7 +1,7 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
-import type { CheckOrigin } from '../../shared/model/checks/checks.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
+import type { CheckOrigin } from '../../shared/replicated/checks/checks.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
 
 /** A member that is up to date, by its own report. */
 export interface WorkingMember {

@@ -6,9 +6,9 @@ import {
   startOf,
   toolsWithin,
 } from '../../shared/model/checks/mcp-tools.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import type { InstanceUpdate, Metadata, Registration } from '../../shared/model/records.ts';
-import { written } from '../../shared/model/stored/logged-registration.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import type { InstanceUpdate, Metadata, Registration } from '../../shared/replicated/records.ts';
+import { written } from '../../shared/replicated/stored/logged-registration.ts';
 import { toolsIn } from '../../shared/search/listed-tools.ts';
 
 /** The pause after an update has failed, for example because of a quota. */

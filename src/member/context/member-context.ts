@@ -3,7 +3,7 @@ import type { PeerMessage } from '../../consensus/transport/transport.ts';
 import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
-import type { Command } from '../../shared/model/machine.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
 import type { MemberFacilities } from './facilities.ts';
 import type { MemberSettings } from './settings.ts';
 

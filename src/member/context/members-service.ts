@@ -1,5 +1,5 @@
-import { membersService } from '../../shared/model/members-service.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
 
 /** Returns the service name and the instance id under which a member registers itself. */
 export function memberInstance(nodeId: string): { readonly name: string; readonly id: string } {

@@ -2,7 +2,7 @@ import type { NodeId } from '../../consensus/raft/types.ts';
 import type { HistoryLimits } from '../../projections/history/history.ts';
 import type { TtlPolicy } from '../../shared/model/lease-times.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 
 export interface WatchLimits extends HistoryLimits {
   /** See `WatchHub.queuedEvents`. */

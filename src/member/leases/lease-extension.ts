@@ -1,6 +1,6 @@
 import type { DelayedLease } from '../../shared/model/gateway.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import { slackMs } from '../../shared/model/leases/heartbeat-delays.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import { positionOfTtl } from '../../state/registry/check-states.ts';
 import { deadline } from '../../state/registry/leases.ts';
 

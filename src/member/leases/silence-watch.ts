@@ -1,6 +1,6 @@
 import { memoize } from '../../shared/base/memoize.ts';
-import type { Command } from '../../shared/model/machine.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
 import type { MassSilence } from '../../state/registry/journal/cluster-journal.ts';
 import { massSilenceLevel } from '../../state/registry/levels.ts';

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
-import type { SlowPeriod } from '../../shared/model/machine.ts';
+import type { SlowPeriod } from '../../shared/replicated/machine.ts';
 import { sampleMs, samplesToChange, slowSpeed } from './lease-clock-monitor.ts';
 
 /** A period is recorded only if the lease clock has fallen behind real time by at least this much. */

@@ -1,5 +1,5 @@
 import type { ForwardedError } from '../../consensus/transport/transport.ts';
-import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import { isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 
 export function errorFrom({ code, message, field, retryAfterSeconds }: ForwardedError): RegistryError {
   return new RegistryError(isErrorCode(code) ? code : 'internal_error', message, {

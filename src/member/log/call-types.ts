@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 
 export interface CallLimits {
   readonly maxPendingWrites: number;

@@ -1,6 +1,6 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Membership, VoteResponse } from '../../consensus/raft/types.ts';
-import type { NotedMember, OpenTermCommand } from '../../shared/model/machine.ts';
+import type { NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
 import { causesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { vouchMs } from '../context/settings.ts';

@@ -3,13 +3,13 @@
  * does not compile until it has a row. `state/registry/command-table.ts` says how a command is stored.
  */
 
-import { memoryOfSession } from '../../shared/model/keys/sessions.ts';
-import { type TransactKeysCommand, valueBytesOf } from '../../shared/model/keys/transactions.ts';
-import type { ClaimName } from '../../shared/model/leases/lease-commands.ts';
-import type { ResignCommand } from '../../shared/model/machine.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
-import { isRenewal } from '../../shared/model/sources/source-commands.ts';
-import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
+import { memoryOfSession } from '../../shared/replicated/keys/sessions.ts';
+import { type TransactKeysCommand, valueBytesOf } from '../../shared/replicated/keys/transactions.ts';
+import type { ClaimName } from '../../shared/replicated/locks/lease-commands.ts';
+import type { ResignCommand } from '../../shared/replicated/machine.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import { isRenewal } from '../../shared/replicated/sources/source-commands.ts';
+import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
 

@@ -1,9 +1,9 @@
 import type { Clock } from '../../shared/base/clock.ts';
 import type { Backlog } from '../../shared/base/runtime/backlog.ts';
 import { FairQueue } from '../../shared/base/runtime/fair-queue.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
 import { freshMs } from '../../shared/model/leases/heartbeat-delays.ts';
-import type { CommandResult, RenewedLease } from '../../shared/model/machine.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { CommandResult, RenewedLease } from '../../shared/replicated/machine.ts';
 import { type ClientCommand, maxLeasesPerCommand } from '../../state/registry/commands.ts';
 import type { Resolvers } from './call-types.ts';
 import { HeartbeatPace } from './heartbeat-pace.ts';

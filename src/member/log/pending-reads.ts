@@ -1,6 +1,6 @@
 import type { ReadState } from '../../consensus/raft/types.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { noLeader, unconfirmed } from './call-errors.ts';
 import type { LogProgress, Resolvers } from './call-types.ts';
 import { isUpToDate } from './replicated-log.ts';

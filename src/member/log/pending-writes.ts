@@ -1,8 +1,8 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { ForwardCommands, ForwardRejected } from '../../consensus/transport/transport.ts';
 import type { Clock, Random } from '../../shared/base/clock.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
-import type { Command, CommandResult } from '../../shared/model/machine.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Command, CommandResult } from '../../shared/replicated/machine.ts';
 import { type ClientCommand, encodeCommand } from '../../state/registry/commands.ts';
 import { decisionIndexOf, isAttemptAfter, isProvisional } from '../../state/registry/drains/attempts.ts';
 import { errorFrom, noLeader, outcomeUnknown, overloaded } from './call-errors.ts';

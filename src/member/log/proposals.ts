@@ -8,9 +8,9 @@ import type {
 } from '../../consensus/transport/transport.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { Command, RegistryEvent, Stamp } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Command, RegistryEvent, Stamp } from '../../shared/replicated/machine.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import {
   type ClientCommand,
   type DecodedCommand,

@@ -1,18 +1,18 @@
 import { memoryBudget, sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import { type ErrorCode, RegistryError } from '../../shared/model/errors.ts';
-import type { Command } from '../../shared/model/machine.ts';
-import { membersService } from '../../shared/model/members-service.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import type { ChangeSourceCommand } from '../../shared/model/sources/source-commands.ts';
-import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
+import { type ErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import type { ChangeSourceCommand } from '../../shared/replicated/sources/source-commands.ts';
+import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
 import {
   bytesPerIndexedValue,
   estimateIndexMemory,
   estimateNewIndexMemory,
   shareForUpdates,
-} from '../../shared/model/stored/memory-estimate.ts';
+} from '../../shared/replicated/stored/memory-estimate.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import { shareOpenToCopies } from '../../state/registry/sources/source-quota.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';

@@ -1,4 +1,4 @@
-import type { ChangeType } from '../../shared/model/records.ts';
+import type { ChangeType } from '../../shared/replicated/records.ts';
 
 /** What a start needs to replay each kind of change. The unit is a new instance, which takes about 250 µs. */
 const costOfChange: Readonly<Record<ChangeType, number>> = {

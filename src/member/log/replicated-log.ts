@@ -1,6 +1,6 @@
 import type { Entry } from '../../consensus/raft/types.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
-import type { Command, CommandResult, RenewedLease } from '../../shared/model/machine.ts';
+import type { Command, CommandResult, RenewedLease } from '../../shared/replicated/machine.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { StoredState } from './stored-state.ts';
 

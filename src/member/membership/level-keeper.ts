@@ -1,7 +1,7 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import { names } from '../../shared/model/advice/advice-text.ts';
-import type { Command } from '../../shared/model/machine.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
 import { firstLevel, levelOf } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';

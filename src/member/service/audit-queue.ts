@@ -1,10 +1,5 @@
-import {
-  type AuditReport,
-  auditKeyOf,
-  folderDeletion,
-  isCombinable,
-  isOfClient,
-} from '../../shared/model/access/audit.ts';
+import { auditKeyOf } from '../../shared/model/access/audit-service.ts';
+import { type AuditReport, folderDeletion, isCombinable, isOfClient } from '../../shared/replicated/access/audit.ts';
 import { combinedForMs, maxReportsPerAuditCommand } from '../../state/registry/journal/audit-journal.ts';
 
 /** Each kind of report has its own limit, so that refusals and reads cannot take the room of changes. */

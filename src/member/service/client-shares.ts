@@ -1,7 +1,7 @@
-import type { Instance } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { memoryOf } from '../../shared/model/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../../shared/model/stored/memory-estimate.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../shared/replicated/stored/memory-estimate.ts';
 import { type Amount, nothing, sum } from '../log/quotas.ts';
 
 /**

@@ -2,17 +2,17 @@
 
 import { maxExpectedPlaces } from '../../projections/roster/next.ts';
 import type { ProjectedState } from '../../projections/roster/projected-state.ts';
-import { nearestName } from '../../shared/base/text/nearest-name.ts';
-import { coversEnvironment } from '../../shared/model/access/environments.ts';
-import { outsideNode } from '../../shared/model/access/node-limits.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { ExpectationResult } from '../../shared/model/expectation.ts';
-import type { ExpectCommand } from '../../shared/model/machine.ts';
-import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
-import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
+import { outsideNode } from '../../shared/model/access/node-errors.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
-import { parseExpectation } from '../../shared/model/validation/expectation-request.ts';
+import { coversEnvironment } from '../../shared/replicated/access/environments.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ExpectationResult } from '../../shared/replicated/expectation.ts';
+import type { ExpectCommand } from '../../shared/replicated/machine.ts';
+import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
+import { parseExpectation } from '../../shared/replicated/validation/expectation-request.ts';
+import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';

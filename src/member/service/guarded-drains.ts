@@ -1,25 +1,23 @@
 import { OneAtATime } from '../../shared/base/runtime/one-at-a-time.ts';
-import { crossingOf, outsideEnvironments } from '../../shared/model/access/environments.ts';
-import { asOutput } from '../../shared/model/checks/checks.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../shared/model/drains/guard.ts';
-import {
-  maxServicesOfNode,
-  type NodeMaintenanceOptions,
-  type NodeMaintenanceResult,
-} from '../../shared/model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../shared/model/drains/node-request.ts';
+import { asOutput } from '../../shared/model/checks/probe-results.ts';
+import type { NodeMaintenanceOptions, NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { tooFewInstances } from '../../shared/model/drains/refusal.ts';
-import { isLaterStep } from '../../shared/model/drains/runs.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { outsideEnvironments } from '../../shared/model/environment-errors.ts';
+import type { MaintenanceResult } from '../../shared/model/results.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { crossingOf } from '../../shared/replicated/access/environments.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../shared/replicated/drains/guard.ts';
+import { maxServicesOfNode, parseNodeMaintenance } from '../../shared/replicated/drains/node-request.ts';
+import { isLaterStep } from '../../shared/replicated/drains/runs.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type {
   CommandResult,
   DrainAttempt,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
-} from '../../shared/model/machine.ts';
-import { inService } from '../../shared/model/maintenance.ts';
-import type { DrainGuard, MaintenanceResult, Registration } from '../../shared/model/records.ts';
-import type { ServedOptions } from '../../shared/model/service.ts';
+} from '../../shared/replicated/machine.ts';
+import { inService } from '../../shared/replicated/maintenance.ts';
+import type { DrainGuard, Registration } from '../../shared/replicated/records.ts';
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
 import { asLogged } from '../../state/registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../state/registry/drains/drains.ts';

@@ -1,13 +1,14 @@
 /** Turns the compact result of a transaction in the replicated state into what a client gets. */
 
-import { RegistryError } from '../../shared/model/errors.ts';
+import type { TransactionResult } from '../../shared/model/keys/key-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { type KeyEntry, type KeyOperation, maxEntriesPerTransaction } from '../../shared/replicated/keys/keys.ts';
 import {
-  type KeyEntry,
-  type KeyOperation,
-  maxEntriesPerTransaction,
-  type TransactionResult,
-} from '../../shared/model/keys/keys.ts';
-import { isRead, type KeyAmount, type KeysResult, type StepFailure } from '../../shared/model/keys/transactions.ts';
+  isRead,
+  type KeyAmount,
+  type KeysResult,
+  type StepFailure,
+} from '../../shared/replicated/keys/transactions.ts';
 
 const noValue = new Uint8Array();
 

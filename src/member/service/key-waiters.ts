@@ -1,6 +1,6 @@
 import type { Clock, Random } from '../../shared/base/clock.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
-import type { KeysQuery } from '../../shared/model/keys/keys.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { KeysQuery } from '../../shared/replicated/keys/keys.ts';
 import { overlap } from '../../state/registry/keys/deletions.ts';
 import { cutOffError } from './watch-hub.ts';
 

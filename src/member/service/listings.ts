@@ -2,25 +2,19 @@ import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import { nodeInstanceKey } from '../../shared/consul/hosted-registration.ts';
-import type { Listing, ListingScope, ListingView, ServiceScope } from '../../shared/model/compat.ts';
-import { indexOfRevision, revisionOfIndex } from '../../shared/model/consul/indexes.ts';
-import { allEnvironments } from '../../shared/model/environment-names.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import type { ChangeType } from '../../shared/model/records.ts';
-import { allDatacenters, nearestDatacenter } from '../../shared/model/regions/datacenters.ts';
+import type { Listing, ListingScope, ListingView, ServiceScope } from '../../shared/model/consul/compat-service.ts';
 import { isPeerRegion } from '../../shared/model/regions/listed-regions.ts';
 import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
-import {
-  hidesAny,
-  isVisible,
-  keyOfVisibility,
-  naming,
-  type Visibility,
-  withVisibility,
-} from '../../shared/model/visibility.ts';
+import { isVisible, keyOfVisibility, naming, withVisibility } from '../../shared/model/visibility.ts';
+import { indexOfRevision, revisionOfIndex } from '../../shared/replicated/consul/indexes.ts';
+import { nodeInstanceKey } from '../../shared/replicated/consul/node-instance-key.ts';
+import { allDatacenters, nearestDatacenter } from '../../shared/replicated/datacenters.ts';
+import { allEnvironments } from '../../shared/replicated/environment-names.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { hidesAny, type Visibility } from '../../shared/replicated/queries/visible-filter.ts';
+import type { ChangeType } from '../../shared/replicated/records.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';

@@ -8,17 +8,14 @@
 import { printable } from '../../shared/base/text/printable.ts';
 import {
   type AuditEntry,
-  type AuditNote,
   type AuditPage,
   type AuditQuery,
-  type AuditReport,
   type AuditService,
   auditKeyOf,
-  isCombinable,
-  isOfClient,
-} from '../../shared/model/access/audit.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { RecordAuditCommand } from '../../shared/model/machine.ts';
+} from '../../shared/model/access/audit-service.ts';
+import { type AuditNote, type AuditReport, isCombinable, isOfClient } from '../../shared/replicated/access/audit.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { RecordAuditCommand } from '../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import {
   clientAuditLevel,

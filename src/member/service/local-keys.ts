@@ -1,14 +1,13 @@
 import { sharesBesideState } from '../../shared/base/runtime/memory-budget.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import {
   defaultMaxKeys,
   type FoundKeys,
-  type KeyOperation,
   type KeyService,
-  type KeysQuery,
-  maxOperationsOfOlderReleases,
   type TransactionResult,
-} from '../../shared/model/keys/keys.ts';
+} from '../../shared/model/keys/key-service.ts';
+import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { type KeyOperation, type KeysQuery, maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
 import {
   checkOperations,
   fitsOlderReleases,
@@ -19,8 +18,7 @@ import {
   type KeysResult,
   storesOnlyLocks,
   type TransactKeysCommand,
-} from '../../shared/model/keys/transactions.ts';
-import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
+} from '../../shared/replicated/keys/transactions.ts';
 import { keyQuotaLevel } from '../../state/registry/levels.ts';
 import { sessionReservesLevel } from '../../state/registry/locks/session-reserves.ts';
 import type { MemberContext } from '../context/member-context.ts';

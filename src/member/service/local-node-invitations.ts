@@ -1,16 +1,19 @@
 import {
+  type NodeInvitationRecord,
+  type NodeInvitationService,
+  unknownInvitationText,
+} from '../../shared/model/access/node-invitation-service.ts';
+import type { TokenRecord } from '../../shared/model/access/token-service.ts';
+import {
   type Enrolment,
   type EnrolmentRefusal,
   endOfInvitation,
   invitationIdOf,
-  type NodeInvitationRecord,
-  type NodeInvitationService,
   type NodeOffer,
   type StoredNodeInvitation,
-  unknownInvitationText,
-} from '../../shared/model/access/node-invitations.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { rightsOf, type TokenRecord } from '../../shared/model/tokens.ts';
+} from '../../shared/replicated/access/node-invitations.ts';
+import { rightsOf } from '../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxNodeInvitations } from '../../state/registry/node-invitation-table.ts';
 import type { MemberContext } from '../context/member-context.ts';

@@ -14,40 +14,36 @@ import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Lane, Requester, Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import { type ClusterEvent, isExpectation } from '../../shared/model/causes/cluster-events.ts';
+import { isExpectation } from '../../shared/model/causes/disturbances.ts';
 import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import { GraphMaker } from '../../shared/model/dependency-graph.ts';
-import { allEnvironments } from '../../shared/model/environment-names.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
-import type { Instance } from '../../shared/model/machine.ts';
 import type { Overview, SearchQuery, ServiceStates } from '../../shared/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../shared/model/queries/cursor.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { defaultLimit, defaultSearchLimit } from '../../shared/model/queries/queries.ts';
 import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
-import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../shared/model/records.ts';
+import type { AnyWatchEvent, WatchEvent } from '../../shared/model/results.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
-  CatalogQuery,
   ClusterWatchQuery,
-  InstanceFilter,
   InstancePage,
   InstanceWatchQuery,
   ListQuery,
   ReadResponse,
   ServedOptions,
 } from '../../shared/model/service.ts';
-import {
-  hidesAny,
-  naming,
-  type VisibleFilter,
-  visibilityOfLookup,
-  withVisibility,
-} from '../../shared/model/visibility.ts';
+import { naming, visibilityOfLookup, withVisibility } from '../../shared/model/visibility.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
+import { allEnvironments } from '../../shared/replicated/environment-names.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import type { CatalogQuery, InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import { hidesAny, type VisibleFilter } from '../../shared/replicated/queries/visible-filter.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';

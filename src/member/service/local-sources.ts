@@ -1,18 +1,12 @@
-import { isFurther } from '../../shared/model/environment-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { CommandResult } from '../../shared/model/machine.ts';
 import type { ReadResponse, ServedOptions } from '../../shared/model/service.ts';
-import { isRenewal, type SourceCommand } from '../../shared/model/sources/source-commands.ts';
+import { putOfInstance } from '../../shared/model/sources/instance-puts.ts';
 import { ownDatacenter, refusedItemError, sourceError } from '../../shared/model/sources/source-errors.ts';
-import { putOfInstance } from '../../shared/model/sources/source-puts.ts';
 import type {
-  Omissions,
   OpenSourceResult,
   SourceChangeResult,
-  SourceRecord,
   SourceService,
   ValidChange,
-} from '../../shared/model/sources/sources.ts';
+} from '../../shared/model/sources/source-service.ts';
 import {
   type ItemRefusal,
   maxSourceTextCharacters,
@@ -21,6 +15,11 @@ import {
   parseSourceKey,
   withoutRefused,
 } from '../../shared/model/validation/source-requests.ts';
+import { isFurther } from '../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { CommandResult } from '../../shared/replicated/machine.ts';
+import { isRenewal, type SourceCommand } from '../../shared/replicated/sources/source-commands.ts';
+import type { Omissions, SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { maxActorCharacters } from '../../state/registry/commands.ts';
 import { furtherEnvironmentsLevel, sourcesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';

@@ -1,15 +1,13 @@
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { TokenCommand } from '../../shared/model/machine.ts';
+import type { TokenChangeRecord, TokenRecord, TokenService } from '../../shared/model/access/token-service.ts';
 import {
   rightsOf,
   type StoredToken,
-  type TokenChangeRecord,
-  type TokenRecord,
   type TokenRequest,
-  type TokenService,
   type TokenUpdate,
-} from '../../shared/model/tokens.ts';
-import { rightsAfter } from '../../shared/model/validation/token-request.ts';
+} from '../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { TokenCommand } from '../../shared/replicated/machine.ts';
+import { rightsAfter } from '../../shared/replicated/validation/token-request.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxHashesPerCommand } from '../../state/registry/token-rows.ts';
 import { maxTokens } from '../../state/registry/token-table.ts';

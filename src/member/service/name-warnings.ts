@@ -1,4 +1,4 @@
-import { clashText } from '../../shared/model/consul/spellings.ts';
+import { clashText } from '../../shared/replicated/consul/spellings.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
 const maxLabelCharacters = 63;

@@ -2,7 +2,7 @@ import type { ProjectedState } from '../../projections/roster/projected-state.ts
 import type { Clock } from '../../shared/base/clock.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
-import { isExpectation } from '../../shared/model/causes/cluster-events.ts';
+import { isExpectation } from '../../shared/model/causes/disturbances.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 export interface Made<T> {

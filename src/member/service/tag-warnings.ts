@@ -1,5 +1,5 @@
 import { shortTagProblem, type Tagged, tagProblems } from '../../shared/model/misleading-tags.ts';
-import type { RegistrationWarning } from '../../shared/model/records.ts';
+import type { RegistrationWarning } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
 /** Each registration is compared with at most this many profiles in its environment. `doctor` compares all instances. */

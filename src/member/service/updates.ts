@@ -1,7 +1,7 @@
-import type { CommandResult, Instance, RegisterCommand } from '../../shared/model/machine.ts';
-import { ownerOf, refuseHosted } from '../../shared/model/owners.ts';
-import type { InstanceRecord, InstanceUpdate } from '../../shared/model/records.ts';
-import { updated } from '../../shared/model/validation/validation.ts';
+import { updated } from '../../shared/model/validation/instance-requests.ts';
+import type { CommandResult, Instance, RegisterCommand } from '../../shared/replicated/machine.ts';
+import { ownerOf, refuseHosted } from '../../shared/replicated/owners.ts';
+import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';

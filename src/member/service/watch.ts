@@ -1,9 +1,10 @@
 import type { History, NextEvents } from '../../projections/history/history.ts';
 import { concerns, type Topic, topicsFor } from '../../projections/history/watching.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
-import { compile } from '../../shared/model/queries/filters.ts';
-import type { InstanceFilter, Watcher } from '../../shared/model/service.ts';
+import type { Watcher } from '../../shared/model/service.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import { compile } from '../../shared/replicated/queries/filters.ts';
 
 /** What a watch needs from the `WatchHub` that owns it. */
 interface Hub {

@@ -4,18 +4,14 @@ import { statusGroupAt } from '../../projections/history/status-groups.ts';
 import { visibleSideOf } from '../../projections/history/visible-side.ts';
 import { toChangeEvent } from '../../projections/history/watching.ts';
 import { andThen } from '../../shared/base/eventually.ts';
-import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../shared/model/records.ts';
-import type {
-  ClusterWatchQuery,
-  InstanceFilter,
-  InstanceWatchQuery,
-  LongPoll,
-  ServedOptions,
-} from '../../shared/model/service.ts';
+import type { AnyWatchEvent, WatchEvent } from '../../shared/model/results.ts';
+import type { ClusterWatchQuery, InstanceWatchQuery, LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { ChangeType } from '../../shared/replicated/records.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';

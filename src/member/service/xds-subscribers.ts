@@ -1,9 +1,9 @@
-import { mayLookUp, type ReadLimit, seesShared } from '../../shared/model/access/read-limits.ts';
 import type { XdsOmission } from '../../shared/model/advice/xds-omissions.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import { allDatacenters } from '../../shared/model/regions/datacenters.ts';
 import type { ServedOptions, Watcher } from '../../shared/model/service.ts';
 import type { Following, Subscriber } from '../../shared/model/xds/following.ts';
+import { mayLookUp, type ReadLimit, seesShared } from '../../shared/replicated/access/read-limits.ts';
+import { allDatacenters } from '../../shared/replicated/datacenters.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { type SharedOmission, XdsOmissions } from '../status/xds-omissions.ts';

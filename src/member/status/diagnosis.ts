@@ -7,7 +7,7 @@ import { type Finding, findingsOf, isReminder } from '../../shared/model/advice/
 import { finding } from '../../shared/model/advice/sentences.ts';
 import { isXdsOmission } from '../../shared/model/advice/xds-omissions.ts';
 import type { MemberStatus } from '../../shared/model/service.ts';
-import { roomForNewInstances } from '../../shared/model/stored/memory-estimate.ts';
+import { roomForNewInstances } from '../../shared/replicated/stored/memory-estimate.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxClockOffsetMs } from '../context/settings.ts';
 import { differingOptions, servingOptions } from '../context/shared-options.ts';

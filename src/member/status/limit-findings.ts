@@ -1,6 +1,6 @@
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import type { StoredToken } from '../../shared/model/tokens.ts';
+import type { StoredToken } from '../../shared/replicated/access/tokens.ts';
 
 /** The options of a member that decide whether the limit of a reader holds. */
 export interface ReadSettings {

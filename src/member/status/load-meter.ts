@@ -1,4 +1,4 @@
-import type { CommandResult } from '../../shared/model/machine.ts';
+import type { CommandResult } from '../../shared/replicated/machine.ts';
 
 /** The load figures cover this many seconds. */
 const coveredSeconds = 5;

@@ -8,7 +8,6 @@ import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';
 import { adviceOf, type Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import { type Endpoint, endpointOf } from '../../shared/model/endpoints.ts';
 import { type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
 import type { WatcherRecord } from '../../shared/model/overview.ts';
 import type {
@@ -20,6 +19,7 @@ import type {
   StatusOptions,
   Watcher,
 } from '../../shared/model/service.ts';
+import { type Endpoint, endpointOf } from '../../shared/replicated/endpoints.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { latestLevel } from '../../state/registry/levels.ts';
 import { restorePauseMs } from '../../state/registry/locks/locks.ts';

@@ -1,9 +1,9 @@
-import { hashOfText } from '../../shared/base/hashes.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import type { ConsulService } from '../../shared/model/compat.ts';
-import { endpointText } from '../../shared/model/endpoints.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import type { ConsulService } from '../../shared/replicated/consul/compat.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 
 /** A replacement counts for this long. */
 const countedMs = 600_000;

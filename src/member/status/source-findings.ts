@@ -1,6 +1,6 @@
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 
 /** Returns a finding for each source or peer region that does not follow its origin, and for each that lacks instances. */
 export function sourceFindings(sources: readonly SourceRecord[]): readonly Finding[] {

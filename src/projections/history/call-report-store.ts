@@ -12,8 +12,8 @@ import {
   type PeriodKind,
   type StoredCallReport,
 } from '../../shared/model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { FailingPeriods } from './failing-periods.ts';
 
 const keptMs = 3_600_000;

@@ -1,8 +1,8 @@
-import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
-import type { CheckState } from '../../shared/model/checks/checks.ts';
-import { silenceCodeOf } from '../../shared/model/checks/checks.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
-import { agentCheckId, isSilence, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import { silenceCodeOf } from '../../shared/model/checks/probe-results.ts';
+import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import type { CheckState } from '../../shared/replicated/checks/checks.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import { agentCheckId, isSilence, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { noResult } from '../../state/registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });

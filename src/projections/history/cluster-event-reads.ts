@@ -3,9 +3,9 @@
  * and before the change R + 1.
  */
 
-import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
-import type { ClusterWatchEvent } from '../../shared/model/records.ts';
+import type { ClusterWatchEvent } from '../../shared/model/results.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
 import { timesOf } from './event-index.ts';
 import type { ReadPage } from './past-changes.ts';
 

@@ -1,4 +1,4 @@
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf, keepsRegistration, serviceOf } from '../../state/registry/catalog/packed-events.ts';
 import { memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import { type Change, eventIn, StatusRun } from '../../state/registry/catalog/status-runs.ts';

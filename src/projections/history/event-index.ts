@@ -1,7 +1,7 @@
-import { hashOfText } from '../../shared/base/hashes.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
-import { datacenterOf, localDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import { datacenterOf, localDatacenter } from '../../shared/replicated/datacenters.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { isLocalEvent } from './local-events.ts';
 import { isKept, isOmitted } from './omitted-events.ts';

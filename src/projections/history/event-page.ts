@@ -1,4 +1,4 @@
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { BlockDecoder, BlockEncoder } from '../../state/instance-encoding/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../state/instance-encoding/instance-lines.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';

@@ -1,12 +1,12 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
 import type { PastChange } from '../../shared/model/history.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { isNodeInstance, nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord, Metadata, Registration } from '../../shared/model/records.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
-import { type FieldName, fields } from '../../shared/model/stored/fields.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import { isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord, Metadata, Registration } from '../../shared/replicated/records.ts';
+import { type FieldName, fields } from '../../shared/replicated/stored/fields.ts';
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { reasonOf } from './change-reasons.ts';
 import { toChangeEvent } from './watching.ts';

@@ -3,7 +3,7 @@
  * views describe only this region, so they get the history as `LocalEvents`, which has no way to a copy's event.
  */
 
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 
 export function isLocalEvent(event: RegistryEvent): boolean {

@@ -8,10 +8,10 @@
  * returns late or changes in any other way, the history *owes* it the omitted events, and writes them into their pages.
  */
 
-import { lowerBound } from '../../shared/base/sorted-keys.ts';
-import type { CheckState } from '../../shared/model/checks/checks.ts';
-import type { EventHeader, InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { CheckState } from '../../shared/replicated/checks/checks.ts';
+import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
+import type { EventHeader, InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import { type Change, eventIn, eventsOf, StatusRun } from '../../state/registry/catalog/status-runs.ts';

@@ -4,8 +4,8 @@
  * filter matches a placeholder, and it is no local event.
  */
 
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { registrationFromJson } from '../../shared/model/stored/logged-registration.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import { registrationFromJson } from '../../shared/replicated/stored/logged-registration.ts';
 
 /** No region can have this name. */
 const nowhere = '(omitted)';

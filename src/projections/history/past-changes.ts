@@ -1,9 +1,9 @@
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
-import { lowerBound } from '../../shared/base/sorted-keys.ts';
 import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../../shared/model/history.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
-import { datacenterOf, localDatacenter } from '../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
+import { datacenterOf, localDatacenter } from '../../shared/replicated/datacenters.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { type EventHistory, isFailure } from './event-history.ts';

@@ -1,6 +1,6 @@
 import type { Refusals, RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import { ownerOf } from '../../shared/model/owners.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { ownerOf } from '../../shared/replicated/owners.ts';
 
 /** An address names at most this many instances, so that it cannot displace the refusals of other addresses. */
 const maxOfAddress = 50;

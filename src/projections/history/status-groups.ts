@@ -1,6 +1,6 @@
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
 import type { StatusGroupEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { NextEvents } from './history.ts';
 import { isStatusOnly, matchesHeader } from './watching.ts';

@@ -1,10 +1,10 @@
-import { hashOfText } from '../../shared/base/hashes.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
 import { OneAtATime } from '../../shared/base/runtime/one-at-a-time.ts';
-import { lowerBound } from '../../shared/base/sorted-keys.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
-import type { InstanceFilter } from '../../shared/model/service.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { Profile } from '../../state/registry/catalog/profiles.ts';
 import { type Change, StatusRun } from '../../state/registry/catalog/status-runs.ts';

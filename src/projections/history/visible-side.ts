@@ -1,7 +1,8 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { isVisible, type VisibleFilter } from '../../shared/model/visibility.ts';
+import { isVisible } from '../../shared/model/visibility.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { VisibleFilter } from '../../shared/replicated/queries/visible-filter.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 
 /**

@@ -1,13 +1,14 @@
 /** How and when an instance has failed, as far as its own record shows. */
 
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { type CheckState, silenceCodeOf } from '../../shared/model/checks/checks.ts';
-import { isPartOfNode } from '../../shared/model/compat.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
-import { agentCheckId, nodeNameOf, silentSince } from '../../shared/model/nodes/nodes.ts';
-import { isUnchecked } from '../../shared/model/traffic.ts';
+import { silenceCodeOf } from '../../shared/model/checks/probe-results.ts';
 import type { Failure } from '../../shared/model/verdict.ts';
+import type { CheckState } from '../../shared/replicated/checks/checks.ts';
+import { isUnchecked } from '../../shared/replicated/conditions.ts';
+import { isPartOfNode } from '../../shared/replicated/consul/compat.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
+import { agentCheckId, nodeNameOf, silentSince } from '../../shared/replicated/nodes/nodes.ts';
 
 const maxOutputCharacters = 120;
 

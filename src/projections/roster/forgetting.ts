@@ -1,9 +1,9 @@
 /** Keeps the rosters within their limits of memory and of number. */
 
 import { type Sliced, slice, sorting } from '../../shared/base/slices.ts';
-import { isFurther } from '../../shared/model/environment-names.ts';
-import { maxFurtherEnvironments } from '../../shared/model/environment-refusals.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import { isFurther } from '../../shared/replicated/environment-names.ts';
+import { maxFurtherEnvironments } from '../../shared/replicated/environment-refusals.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { isFlapping } from './crash-loops.ts';
 import { maxDepartedBytes } from './footprint.ts';
 import { isGone, type Roster } from './roster.ts';

@@ -1,8 +1,8 @@
 /** These rules hold for the rosters between any two log entries. Only the tests and the simulator check them. */
 
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
-import { isServing } from '../../shared/model/traffic.ts';
+import { isServing } from '../../shared/replicated/conditions.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import type { ProjectedState } from './projected-state.ts';
 import { isGone } from './roster.ts';
 

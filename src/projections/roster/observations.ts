@@ -1,18 +1,18 @@
 /** Translates the instances and the events of the registry into the few facts that a roster needs. */
 
-import { isCrashReason, readReason } from '../../shared/model/causes/recorded-reasons.ts';
-import { addressOf, siteOf } from '../../shared/model/drains/addresses.ts';
-import { minUpOf } from '../../shared/model/drains/min-up.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { holdersOf } from '../../shared/model/maintenance.ts';
-import { membersService } from '../../shared/model/members-service.ts';
-import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
-import { claimOf } from '../../shared/model/nodes/name-claims.ts';
-import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import { conditionOf, isServing, isTakenAsUp, standingOf } from '../../shared/model/traffic.ts';
 import type { Failure, Fate } from '../../shared/model/verdict.ts';
+import { isCrashReason, readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { conditionOf, isServing, isTakenAsUp, standingOf } from '../../shared/replicated/conditions.ts';
+import { addressOf, siteOf } from '../../shared/replicated/drains/addresses.ts';
+import { minUpOf } from '../../shared/replicated/drains/min-up.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import { holdersOf } from '../../shared/replicated/maintenance.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
+import { claimOf } from '../../shared/replicated/nodes/name-claims.ts';
+import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { failureOfInstance, lastSignMsOf, namesOf, unhealthySince } from './failures.ts';
 import { withShortTexts } from './footprint.ts';
 

@@ -1,8 +1,8 @@
 /** Connects the rosters with the state machine, which knows them only as a `Projection`. */
 
 import type { Sliced } from '../../shared/base/slices.ts';
-import { processesLevel } from '../../shared/model/drains/processes.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { processesLevel } from '../../shared/replicated/drains/processes.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { refinedRostersLevel, serversLevel } from '../../state/registry/levels.ts';
 import type { RegistryLimits } from '../../state/registry/memories.ts';
 import type { Projection, ProjectionFactory, ProjectionHost } from '../../state/registry/projection.ts';

@@ -1,7 +1,7 @@
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { isRemoval } from './observations.ts';
 import type { Vacancy } from './roster.ts';
 import { type ListedOf, Rosters } from './rosters.ts';

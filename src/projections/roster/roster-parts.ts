@@ -1,7 +1,7 @@
 /** Divides the rosters into parts that each fit into one log entry, with which one member aligns those of the others. */
 
-import { hashOfText } from '../../shared/base/hashes.ts';
-import type { RosterPart } from '../../shared/model/machine.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import type { RosterPart } from '../../shared/replicated/machine.ts';
 import type { Roster } from './roster.ts';
 import { linesOf } from './stored-rosters.ts';
 

@@ -1,5 +1,5 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { Roster } from './roster.ts';
 import { linesOf, type StoredRoster } from './stored-rosters.ts';
 

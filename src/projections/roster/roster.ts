@@ -11,9 +11,9 @@
  * `starters` and `notes`; a vacancy that was closed never opens again.
  */
 
-import { hashOfText, mix } from '../../shared/base/hashes.ts';
-import type { Environment } from '../../shared/model/records.ts';
 import type { Failure, VacancyKind } from '../../shared/model/verdict.ts';
+import { hashOfText, mix } from '../../shared/replicated/collections/hashes.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { Series } from './crash-loops.ts';
 import { bytesOfFailure, bytesOfObservation, bytesOfSeries, bytesPerRoster } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';

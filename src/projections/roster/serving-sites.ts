@@ -1,7 +1,7 @@
-import { siteOfHeader } from '../../shared/model/drains/addresses.ts';
-import { endpointOf } from '../../shared/model/endpoints.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import { isServing } from '../../shared/model/traffic.ts';
+import { isServing } from '../../shared/replicated/conditions.ts';
+import { siteOfHeader } from '../../shared/replicated/drains/addresses.ts';
+import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import { shortSite } from './footprint.ts';
 import type { Occupant } from './places.ts';
 

@@ -1,8 +1,8 @@
 /** The form of a roster in a snapshot. */
 
-import { isEnvironment } from '../../shared/model/environment-names.ts';
-import type { Environment } from '../../shared/model/records.ts';
 import { fates, vacancyKinds } from '../../shared/model/verdict.ts';
+import { isEnvironment } from '../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ProjectionLine } from '../../state/registry/projection.ts';
 import type { Series } from './crash-loops.ts';
 import { shortFailure, withShortTexts } from './footprint.ts';

@@ -1,6 +1,6 @@
-import { isPreview } from '../../shared/model/environment-names.ts';
 import type { EnvironmentCounts } from '../../shared/model/overview.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { Vacancy } from '../roster/roster.ts';
 import { inReportOrder } from './verdict/needs.ts';

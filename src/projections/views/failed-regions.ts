@@ -1,9 +1,9 @@
 import { type Sliced, slice, sorting } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
 import type { FailedRegion } from '../../shared/model/overview.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';

@@ -1,5 +1,5 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import type { LocalEvents } from '../history/local-events.ts';

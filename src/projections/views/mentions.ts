@@ -2,26 +2,26 @@
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
-import { clashText } from '../../shared/model/consul/spellings.ts';
 import {
   type Drained,
   drainedInstanceOf,
   isListedBefore,
   maxDrained,
 } from '../../shared/model/drains/drained-instance.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { unpackRegistration } from '../../shared/model/instance-header.ts';
-import { holdersOf } from '../../shared/model/maintenance.ts';
-import { membersService } from '../../shared/model/members-service.ts';
-import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
 import type { Overview, ServiceNote } from '../../shared/model/overview.ts';
-import { assumedEnvironment } from '../../shared/model/records.ts';
 import {
   type EnvironmentVerdict,
   servingText,
   type Verdict,
   verdictsOutsidePreviews,
 } from '../../shared/model/verdict.ts';
+import { clashText } from '../../shared/replicated/consul/spellings.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import { holdersOf } from '../../shared/replicated/maintenance.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { isGone, isLost, type Roster } from '../roster/roster.ts';

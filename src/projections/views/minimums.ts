@@ -1,10 +1,10 @@
 /** Says that a service is below its `min_up`, or that its minimum blocks every drain. Other facts say why instances lack. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import { environmentOf } from '../../shared/model/drains/guard.ts';
-import { serverOf } from '../../shared/model/drains/servers.ts';
-import { assumedEnvironment, type Environment } from '../../shared/model/records.ts';
 import type { EnvironmentVerdict } from '../../shared/model/verdict.ts';
+import { environmentOf } from '../../shared/replicated/drains/guard.ts';
+import { serverOf } from '../../shared/replicated/drains/servers.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { isGone, type Roster } from '../roster/roster.ts';
 import { findSurplusIds } from './verdict/surplus-ids.ts';

@@ -6,22 +6,16 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
-import { keyOfNode } from '../../shared/model/compat.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { unpackRegistration } from '../../shared/model/instance-header.ts';
-import type { Instance } from '../../shared/model/machine.ts';
 import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
-import {
-  isExternal,
-  isNodeInstance,
-  nodeNameOf,
-  nodeOfRecord,
-  silentSince,
-  standsForNodes,
-} from '../../shared/model/nodes/nodes.ts';
+import { isExternal, nodeOfRecord } from '../../shared/model/nodes/node-records.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../../shared/model/nodes/refused-services.ts';
 import type { Overview } from '../../shared/model/overview.ts';
-import { isServing } from '../../shared/model/traffic.ts';
+import { isServing } from '../../shared/replicated/conditions.ts';
+import { keyOfNode } from '../../shared/replicated/consul/compat.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { isNodeInstance, nodeNameOf, silentSince, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { anyNodeNamed, nodesIn, serviceOfNodes } from '../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';

@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
 import type { Overview } from '../../shared/model/overview.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { mayLackChecks } from './verdict/not-checked.ts';
 import { tallying } from './verdict/tally.ts';

@@ -1,10 +1,6 @@
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import { leadingNames, TopN } from '../../shared/base/top-n.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import type { Instance, RegistryEvent } from '../../shared/model/machine.ts';
-import { instanceLabel } from '../../shared/model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../../shared/model/overview.ts';
-import { standingOf } from '../../shared/model/traffic.ts';
 import {
   countFailing,
   type EnvironmentVerdict,
@@ -13,6 +9,10 @@ import {
   verdictsOf,
   withoutPreviews,
 } from '../../shared/model/verdict.ts';
+import { standingOf } from '../../shared/replicated/conditions.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';

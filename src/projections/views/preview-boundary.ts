@@ -1,5 +1,5 @@
-import { isPreview } from '../../shared/model/environment-names.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 
 /**

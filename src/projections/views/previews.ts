@@ -2,11 +2,11 @@
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { type MissingService, maxMissing, type Preview, type ServiceNode } from '../../shared/model/dependencies.ts';
-import { baseOf, isPreview } from '../../shared/model/environment-names.ts';
-import { maxFurtherEnvironments } from '../../shared/model/environment-refusals.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
-import type { Environment } from '../../shared/model/records.ts';
 import { type Verdict, verdictIn } from '../../shared/model/verdict.ts';
+import { baseOf, isPreview } from '../../shared/replicated/environment-names.ts';
+import { maxFurtherEnvironments } from '../../shared/replicated/environment-refusals.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';

@@ -1,7 +1,7 @@
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/model/nodes/nodes.ts';
 import type { SearchHit } from '../../shared/model/overview.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 

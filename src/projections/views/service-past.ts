@@ -1,12 +1,12 @@
 /** What the history adds to a problem of the overview: how the number of serving instances has changed. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
 import type { Problem } from '../../shared/model/overview.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import { isServing } from '../../shared/model/traffic.ts';
+import { isServing } from '../../shared/replicated/conditions.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { LocalEvents } from '../history/local-events.ts';

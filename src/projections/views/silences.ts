@@ -2,12 +2,13 @@
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { leadingNames } from '../../shared/base/top-n.ts';
-import { type ClusterEvent, lastingSilenceIn } from '../../shared/model/causes/cluster-events.ts';
-import { isPreview } from '../../shared/model/environment-names.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import { isNodeInstance, silentSince } from '../../shared/model/nodes/nodes.ts';
+import { lastingSilenceIn } from '../../shared/model/causes/disturbances.ts';
 import type { Silence } from '../../shared/model/overview.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { isNodeInstance, silentSince } from '../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';

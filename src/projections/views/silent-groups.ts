@@ -1,9 +1,9 @@
 /** The one rule by which the overview and `why` decide that silent instances probably have one cause. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import { hostOf } from '../../shared/model/nodes/hosts.ts';
-import { nodeNameOf } from '../../shared/model/nodes/nodes.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
+import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { append } from './verdict/calls.ts';
 
 /** Fewer services or hosts than this can fall silent together by chance, or because one needs the other. */

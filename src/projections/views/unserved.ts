@@ -1,23 +1,15 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { leaderLookupOf } from '../../shared/model/advice/unserved.ts';
-import { endpointsOf } from '../../shared/model/endpoints.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import { unpackRegistration } from '../../shared/model/instance-header.ts';
-import { electionOf } from '../../shared/model/locks/election-groups.ts';
-import type { RegistryEvent } from '../../shared/model/machine.ts';
 import type { Unserved } from '../../shared/model/overview.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import {
-  choiceOf,
-  conditionOf,
-  isServing,
-  never,
-  type TrafficInterface,
-  type TrafficState,
-  traffic,
-  trafficInterfaces,
-} from '../../shared/model/traffic.ts';
+import { choiceOf, never, type TrafficInterface, traffic, trafficInterfaces } from '../../shared/model/traffic.ts';
 import { xdsEndpointOf } from '../../shared/model/xds/endpoint.ts';
+import { conditionOf, isServing, type TrafficState } from '../../shared/replicated/conditions.ts';
+import { endpointsOf } from '../../shared/replicated/endpoints.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
 /** A handover with the default times has ended 30 s after the former leader's last heartbeat. */

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { environmentsOf } from '../../shared/model/access/write-rights.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
 import type { ServedOptions, Source } from '../../shared/model/service.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
 import type { Identity } from './access/identity.ts';

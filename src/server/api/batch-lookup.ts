@@ -1,6 +1,6 @@
 import type { ServiceLookup } from '../../shared/model/gateway.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { ReadResponse, ServedOptions, ServedRegistry } from '../../shared/model/service.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 /** When the results of a call take more memory than this, the remaining lookups are left to the next call. */
 const maxResultBytes = 1024 * 1024;

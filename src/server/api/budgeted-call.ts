@@ -1,5 +1,5 @@
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { type CallLane, longBytes, type Ticket } from './admission/budget.ts';
 import type { Held } from './admission/held-memory.ts';
 import { AuthorizedCall } from './authorized-call.ts';

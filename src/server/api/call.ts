@@ -1,8 +1,8 @@
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import { environmentsOf } from '../../shared/model/access/write-rights.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { isWriteRight } from './access/access.ts';
 import { nodeLimitFor, parseIdempotencyKey, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { nameIn } from './access/grants.ts';

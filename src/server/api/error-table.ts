@@ -1,5 +1,5 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { type ErrorCode, isErrorCode, RegistryError } from '../../shared/model/errors.ts';
+import { type ErrorCode, isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 
 interface StatusCodes {
   readonly http: number;

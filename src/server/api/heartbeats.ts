@@ -1,8 +1,8 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { DelayedLease } from '../../shared/model/gateway.ts';
-import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult } from '../../shared/model/records.ts';
+import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult } from '../../shared/model/results.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
-import { parseHeartbeatTargets } from '../../shared/model/validation/validation.ts';
+import { parseHeartbeatTargets } from '../../shared/model/validation/instance-requests.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { byEnvironments, variesByService } from './access/grants.ts';
 import { statusOf } from './error-table.ts';
 import type { Permissions, Services } from './operation-context.ts';

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Access } from './access/access.ts';
 import type { Identity } from './access/identity.ts';
 import type { ApiLimits, ApiOptions } from './api-options.ts';

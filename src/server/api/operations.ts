@@ -1,36 +1,31 @@
 import type { Eventually } from '../../shared/base/eventually.ts';
 import type { CatalogRegistration, CatalogRemoval } from '../../shared/consul/catalog-requests.ts';
 import type { CheckDefinition, ConsulDefinition } from '../../shared/consul/definitions.ts';
-import { lockRevocation } from '../../shared/model/access/audit.ts';
 import { invitationTarget } from '../../shared/model/access/invitations.ts';
-import type { CreatedNodeInvitation } from '../../shared/model/access/node-invitations.ts';
+import type { CreatedNodeInvitation } from '../../shared/model/access/node-invitation-service.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import type { WhyQuery } from '../../shared/model/causes/explanation.ts';
-import type { CheckResult } from '../../shared/model/checks/checks.ts';
-import type { CompatService, ListingScope, ListingView } from '../../shared/model/compat.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import type { CompatService, ListingScope, ListingView } from '../../shared/model/consul/compat-service.ts';
 import type { ServiceLookup } from '../../shared/model/gateway.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
-import type { LockRecord, LocksQuery } from '../../shared/model/locks/locks.ts';
 import type { HostedInstance, HostedResult } from '../../shared/model/nodes/hosted.ts';
 import type { SearchQuery } from '../../shared/model/overview.ts';
 import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
-import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../../shared/model/records.ts';
-import type {
-  CapabilityQuery,
-  CatalogQuery,
-  InstanceFilter,
-  InstanceWatchQuery,
-  ListQuery,
-  ServedOptions,
-} from '../../shared/model/service.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
+import type { CapabilityQuery, InstanceWatchQuery, ListQuery, ServedOptions } from '../../shared/model/service.ts';
+import type { Subscriber } from '../../shared/model/xds/following.ts';
+import { lockRevocation } from '../../shared/replicated/access/audit.ts';
+import type { CheckResult } from '../../shared/replicated/checks/checks.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { LockRecord, LocksQuery } from '../../shared/replicated/locks/locks.ts';
+import type { CatalogQuery, InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceUpdate, RegistrationBody } from '../../shared/replicated/records.ts';
 import {
   parseRequest,
   parseTokenRequest,
   tokenName,
   tokenUpdate,
-} from '../../shared/model/validation/token-request.ts';
-import type { Subscriber } from '../../shared/model/xds/following.ts';
+} from '../../shared/replicated/validation/token-request.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { reportCalls } from './access/call-reports.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import type { AuditQuery } from '../../shared/model/access/audit.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import type { AuditQuery } from '../../shared/model/access/audit-service.ts';
 import { memberRoles } from '../../shared/model/member-role.ts';
-import { parseRequest } from '../../shared/model/validation/token-request.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { parseRequest } from '../../shared/replicated/validation/token-request.ts';
 import type { InvitationRequest } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({

@@ -1,6 +1,7 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { isForeignTag } from '../../shared/model/selector/selector.ts';
-import { choiceOf, conditionOfRecord, never } from '../../shared/model/traffic.ts';
+import { choiceOf, never } from '../../shared/model/traffic.ts';
+import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
+import { isForeignTag } from '../../shared/replicated/queries/tags.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { bytesPerSlice } from './encoding.ts';
 import { recordsJson } from './record-json.ts';
 

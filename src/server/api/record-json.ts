@@ -1,6 +1,6 @@
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { copySetFields, isPlainRecord, optionalShownFields } from '../../shared/model/stored/fields.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { copySetFields, isPlainRecord, optionalShownFields } from '../../shared/replicated/stored/fields.ts';
 import { EncodingCache, Slabs } from './cached-bytes.ts';
 import type { ElementJson } from './encoding.ts';
 import { RegistrationMemory } from './registration-memory.ts';

@@ -1,5 +1,5 @@
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
-import type { InstanceRecord, Registration } from '../../shared/model/records.ts';
+import type { InstanceRecord, Registration } from '../../shared/replicated/records.ts';
 
 /** The fields of a record that change only with a new registration, besides those of the registration itself. */
 type Lease = Pick<InstanceRecord, 'registered_at' | 'lease_id'>;

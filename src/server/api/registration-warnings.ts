@@ -1,13 +1,18 @@
 import { objectOf } from '../../shared/base/sparse-objects.ts';
-import { nearestName } from '../../shared/base/text/nearest-name.ts';
 import { resemblesEnvironmentKey } from '../../shared/model/consul/environment-keys.ts';
 import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
-import { longName } from '../../shared/model/environment-names.ts';
-import type { InstanceUpdate, Metadata, RegistrationBody, RegistrationWarning } from '../../shared/model/records.ts';
 import { type AddressUse, addressProblems } from '../../shared/model/validation/address-problems.ts';
 import { hasSecret } from '../../shared/model/validation/secret-in-address.ts';
 import { callPolicyKeys, callPolicyProblem } from '../../shared/model/xds/call-policy.ts';
 import { xdsObstacleOf } from '../../shared/model/xds/endpoint.ts';
+import { longName } from '../../shared/replicated/environment-names.ts';
+import type {
+  InstanceUpdate,
+  Metadata,
+  RegistrationBody,
+  RegistrationWarning,
+} from '../../shared/replicated/records.ts';
+import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import { scrapeKeys } from './prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { stuckMs } from './admission/held-memory.ts';
 
 /** Returns the error that ends streams when this member stops, so that their clients continue at another member. */

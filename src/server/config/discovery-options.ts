@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { defaultDatacenter } from '../../shared/model/regions/datacenters.ts';
+import { defaultDatacenter } from '../../shared/replicated/datacenters.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';
 

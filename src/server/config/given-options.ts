@@ -1,4 +1,4 @@
-import { nearestName } from '../../shared/base/text/nearest-name.ts';
+import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import { parseConfig } from './config-file.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
 import type { FileUse } from './owner-rights.ts';

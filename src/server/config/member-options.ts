@@ -1,6 +1,6 @@
+import type { AnonymousRight } from '../../shared/model/access/token-service.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import type { AnonymousRight } from '../../shared/model/tokens.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
 export interface MemberOptions {

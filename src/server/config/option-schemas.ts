@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isNetwork } from '../../shared/base/networks.ts';
 import { adviseOnBrackets, adviseOnBracketsOfHost } from '../../shared/base/text/brackets.ts';
-import { environmentProblem, parseEnvironment } from '../../shared/model/environment-names.ts';
+import { environmentProblem, parseEnvironment } from '../../shared/replicated/environment-names.ts';
 import { durationSecondsOf } from './duration.ts';
 
 /** The valid values of a numeric option. Like every option, it arrives as text from a flag, a variable or a file. */

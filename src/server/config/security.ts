@@ -1,4 +1,4 @@
-import type { AnonymousRight } from '../../shared/model/tokens.ts';
+import type { AnonymousRight } from '../../shared/model/access/token-service.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 

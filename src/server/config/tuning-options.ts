@@ -1,4 +1,4 @@
-import { defaultMaxKeys, greatestMaxKeys } from '../../shared/model/keys/keys.ts';
+import { defaultMaxKeys, greatestMaxKeys } from '../../shared/model/keys/key-service.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';
 

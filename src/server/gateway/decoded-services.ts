@@ -2,7 +2,7 @@ import protobuf from 'protobufjs';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import { messageOf } from '../../shared/grpc-messages/protocol.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 const instanceCodec = messageOf<InstanceRecord>('manifest.v1.Instance');
 

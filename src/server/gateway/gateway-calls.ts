@@ -7,42 +7,38 @@ import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../shared/base/runtime/system-facilities.ts';
 import type { ServiceLookupResult } from '../../shared/grpc-messages/gateway-messages.ts';
 import { fromQueryResponse } from '../../shared/grpc-messages/query-messages.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../shared/model/drains/node-request.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { ExpectationResult } from '../../shared/model/expectation.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
-  HeartbeatTarget,
-  InstanceRecord,
   MaintenanceResult,
-  RegistrationResult,
   ResignationResult,
   WatchEvent,
-} from '../../shared/model/records.ts';
-import type {
-  ClusterWatchQuery,
-  InstanceFilter,
-  InstanceWatchQuery,
-  ReadResponse,
-  ServedOptions,
-} from '../../shared/model/service.ts';
-import { type IdentityRecord, type Rights, rightsOf } from '../../shared/model/tokens.ts';
+} from '../../shared/model/results.ts';
+import type { ClusterWatchQuery, InstanceWatchQuery, ReadResponse, ServedOptions } from '../../shared/model/service.ts';
 import { parseCallReport } from '../../shared/model/validation/call-report-request.ts';
-import { parseExpectation } from '../../shared/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
-  parseHeartbeatTarget,
   parseHeartbeatTargets,
-  parseMaintenance,
   parseRegistrationBody,
-  parseResignation,
   parseUpdate,
-} from '../../shared/model/validation/validation.ts';
+} from '../../shared/model/validation/instance-requests.ts';
+import { type Rights, rightsOf } from '../../shared/replicated/access/tokens.ts';
+import { parseNodeMaintenance } from '../../shared/replicated/drains/node-request.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ExpectationResult } from '../../shared/replicated/expectation.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { HeartbeatTarget, InstanceRecord, RegistrationResult } from '../../shared/replicated/records.ts';
+import { parseExpectation } from '../../shared/replicated/validation/expectation-request.ts';
+import {
+  parseHeartbeatTarget,
+  parseMaintenance,
+  parseResignation,
+} from '../../shared/replicated/validation/validation.ts';
 import { throwIfDenied } from '../api/operations.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
 import { gatewayLocks } from './gateway-locks.ts';

@@ -5,7 +5,7 @@ import {
   parseClaimWait,
   parseRevocation,
 } from '../../shared/model/locks/lock-requests.ts';
-import type { LockService } from '../../shared/model/locks/locks.ts';
+import type { LockService } from '../../shared/model/locks/lock-service.ts';
 
 /**
  * The locks as a gateway offers them. It validates each request first, because protobuf would drop unknown fields and

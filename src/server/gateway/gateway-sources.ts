@@ -1,5 +1,5 @@
 import type { PauseDetector } from '../../member/leases/pause-detector.ts';
-import type { SourceService } from '../../shared/model/sources/sources.ts';
+import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import { parseOpenSource, parseSourceKey } from '../../shared/model/validation/source-requests.ts';
 
 /**

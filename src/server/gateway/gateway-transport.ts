@@ -3,8 +3,8 @@ import type { ClientTransport, RemoteMember } from '../../client/calls/member.ts
 import { Channel } from '../../client/grpc/channel.ts';
 import { grpcMember, grpcTransport } from '../../client/grpc/grpc-member.ts';
 import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** A shorter response takes less than a millisecond to decode. */
 const longResponseBytes = 16 * 1024;

@@ -2,10 +2,10 @@ import { isWorthAnother } from '../../client/calls/call-errors.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import type { Backlog } from '../../shared/base/runtime/backlog.ts';
 import type { ExtendLeasesResponse } from '../../shared/grpc-messages/gateway-messages.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import { type DelayedLease, maxDelayedLeasesPerCall } from '../../shared/model/gateway.ts';
-import type { HeartbeatTarget } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 import type { CallMembers } from './gateway-transport.ts';
 
 /** A shorter delay endangers no lease, so the members do not hear of it. */

@@ -2,8 +2,8 @@ import type { Clock } from '../../shared/base/clock.ts';
 import { acceptedConnections } from '../../shared/base/runtime/arriving-connections.ts';
 import { FairQueue } from '../../shared/base/runtime/fair-queue.ts';
 import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
-import type { HeartbeatTarget } from '../../shared/model/records.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
+import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 
 /** Node accepts one connection in each turn of the event loop. While connections wait, one call leaves in this many turns. */
 const turnsPerCall = 32;

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import type { InvitationOutcome, Invitations } from '../../consensus/transport/tls/invitations.ts';
-import type { AuditService } from '../../shared/model/access/audit.ts';
+import type { AuditService } from '../../shared/model/access/audit-service.ts';
 import { type InvitationList, type InvitationRecord, invitationTarget } from '../../shared/model/access/invitations.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { TokenService } from '../../shared/model/tokens.ts';
+import type { TokenService } from '../../shared/model/access/token-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { Identity } from '../api/access/identity.ts';
 import type { MemberOptions } from '../config/options.ts';

@@ -1,7 +1,7 @@
 /** This file explains why no rule applies to a verified JWT. Strangers can get tokens from some issuers, so the errors quote only the caller's own token. */
 import type { JWTPayload } from 'jose';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
 import { claimAt, differingClaims, hasClaim, maxShownValues, nameOf, requesterClaims } from './jwt-rules.ts';
 import { invalid } from './jwt-verification.ts';

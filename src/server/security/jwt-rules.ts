@@ -1,9 +1,9 @@
 /** This file decides which rights and which name the verified claims of a JWT get (docs/workloads.md). */
 import type { JWTPayload } from 'jose';
 import { printable } from '../../shared/base/text/printable.ts';
-import { isEnvironmentPattern, isPreview } from '../../shared/model/environment-names.ts';
-import { nodeNames } from '../../shared/model/nodes/nodes.ts';
-import { identityKinds, type Rights } from '../../shared/model/tokens.ts';
+import { identityKinds, type Rights } from '../../shared/replicated/access/tokens.ts';
+import { isEnvironmentPattern, isPreview } from '../../shared/replicated/environment-names.ts';
+import { nodeNames } from '../../shared/replicated/nodes/nodes.ts';
 import type { Identity } from '../api/access/identity.ts';
 import { readLimitOf } from '../api/access/limited-readers.ts';
 import {

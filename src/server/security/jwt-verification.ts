@@ -8,7 +8,7 @@ import {
   type LocalJWKSet,
 } from 'jose';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { issuerOutageMs } from '../api/access/access.ts';
 import { type IssuerKeys, numberOf } from './issuer-keys.ts';
 

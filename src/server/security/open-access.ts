@@ -7,7 +7,7 @@ import type { NodeId } from '../../consensus/raft/types.ts';
 import type { PeerMessage } from '../../consensus/transport/transport.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
-import { type AnonymousRight, anonymousRights } from '../../shared/model/tokens.ts';
+import { type AnonymousRight, anonymousRights } from '../../shared/model/access/token-service.ts';
 import type { MemberOptions } from '../config/member-options.ts';
 import { anonymousOf } from '../config/security.ts';
 import { optionDigestsOf } from '../option-records.ts';

@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { parseClaimedIssuer } from '../api/access/claimed-issuer.ts';
 import type { Identity, WorkloadIssuers } from '../api/access/identity.ts';
 import { hashOf } from '../api/access/secrets.ts';

@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
 import type { SignInCallback, SignInRequest, StartedSignIn } from '../../shared/model/access/sign-in.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { ConfiguredProvider } from '../api/sign-in/sign-in-service.ts';
 import { readSavedFile } from '../config/saved-file.ts';
 import { isSafeUrl, type JwtIssuer } from '../config/security/jwt-issuers.ts';

@@ -1,7 +1,7 @@
 import * as oauth from 'oauth4webapi';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 const checkClient = 'An admin must check "client-id" and "client-secret-file" in jwt-issuers.';
 

@@ -1,6 +1,6 @@
 import { partsOf } from '../../client/rest/requests.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { isSafeUrl } from '../config/security/jwt-issuers.ts';
 import { fetchFromIssuer } from './issuer-fetch.ts';
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { SignInProvider } from '../../shared/model/access/sign-in.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { SignInService } from '../api/sign-in/sign-in-service.ts';
 import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
 import { OpenIdClient, type UserInfoTokens } from './openid-client.ts';

@@ -1,7 +1,7 @@
 /** This file has the parts of Consul's `/v1/agent/…` that are the same at a member and at a host agent. */
 
 import { createHash } from 'node:crypto';
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../replicated/errors.ts';
 
 /** `agent/self` reports this version. The tests compare Manifest's responses with those of this release of Consul. */
 export const consulVersion = '1.7.3';

@@ -1,4 +1,5 @@
-import { agentCheckId, maxNodeMetaBytes } from '../model/nodes/nodes.ts';
+import { maxNodeMetaBytes } from '../model/nodes/node-records.ts';
+import { agentCheckId } from '../replicated/nodes/nodes.ts';
 import {
   type CheckDefinition,
   type ConsulDefinition,

@@ -1,7 +1,7 @@
 import { longStep, slice } from '../base/slices.ts';
-import type { ListingView } from '../model/compat.ts';
-import type { Metadata } from '../model/records.ts';
-import type { InstanceKey } from '../model/service.ts';
+import type { ListingView } from '../model/consul/compat-service.ts';
+import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
+import type { Metadata } from '../replicated/records.ts';
 
 /** An instance that a source has copied into the registry. */
 export interface Copy extends InstanceKey {

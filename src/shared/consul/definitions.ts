@@ -1,10 +1,10 @@
-import { type CheckBody, type CheckStatus, maxThreshold, type thresholdFields } from '../model/checks/checks.ts';
-import type { ConsulCheck, ConsulService } from '../model/compat.ts';
-import { environmentKey } from '../model/consul/meta.ts';
-import { environmentProblem, parseEnvironment } from '../model/environment-names.ts';
-import { RegistryError } from '../model/errors.ts';
-import { maxTtlSeconds } from '../model/lease-times.ts';
-import { checkJson } from '../model/validation/json-values.ts';
+import { type CheckBody, type CheckStatus, maxThreshold, type thresholdFields } from '../replicated/checks/checks.ts';
+import type { ConsulCheck, ConsulService } from '../replicated/consul/compat.ts';
+import { environmentKey } from '../replicated/consul/meta.ts';
+import { environmentProblem, parseEnvironment } from '../replicated/environment-names.ts';
+import { RegistryError } from '../replicated/errors.ts';
+import { maxTtlSeconds } from '../replicated/records.ts';
+import { checkJson } from '../replicated/validation/json-values.ts';
 import { Fields, invalid } from './fields.ts';
 import * as known from './known-fields.ts';
 import { respellTarget } from './probe-targets.ts';

@@ -3,12 +3,12 @@
  * stands for the node, and each of its services has a copy of the node's address, meta and checks.
  */
 
-import { maxChecks } from '../model/checks/checks.ts';
 import { nativeName } from '../model/consul/native-names.ts';
-import { nodeOf, type ShownNode } from '../model/consul/shown-service.ts';
-import type { Instance } from '../model/machine.ts';
-import { agentService, standsForNodes } from '../model/nodes/nodes.ts';
-import { sortedJson } from '../model/validation/json-values.ts';
+import { maxChecks } from '../replicated/checks/checks.ts';
+import { nodeOf, type ShownNode } from '../replicated/consul/compat.ts';
+import type { Instance } from '../replicated/machine.ts';
+import { agentService, standsForNodes } from '../replicated/nodes/nodes.ts';
+import { sortedJson } from '../replicated/validation/json-values.ts';
 import type { CheckDefinition, ConsulDefinition } from './definitions.ts';
 import { invalid } from './fields.ts';
 import { type RegistrationParts, registrationOfNode } from './hosted-registration.ts';

@@ -1,4 +1,4 @@
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../replicated/errors.ts';
 import { isObject, plain } from './file-definitions.ts';
 import { secondsOf } from './go-duration.ts';
 import { refuseOtherNamespace } from './namespaces.ts';

@@ -3,7 +3,7 @@
  * field become one comparison with a set, so a list of 1,000 services costs as little as one name.
  */
 
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../replicated/errors.ts';
 
 /** Describes the fields that a filter can select in an object. `[Shape]` is an array whose elements have that shape. */
 export type Shape =

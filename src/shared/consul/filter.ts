@@ -1,4 +1,4 @@
-import type { RegistryError } from '../model/errors.ts';
+import type { RegistryError } from '../replicated/errors.ts';
 import {
   type Condition,
   combine,

@@ -1,17 +1,20 @@
 /** Converts what a host agent sends into the registration that the members store. */
 
-import { completeChecks } from '../model/checks/check-schemas.ts';
-import type { ConsulCheck, HostedRegistration } from '../model/compat.ts';
-import { standardEnvironmentIn } from '../model/consul/meta.ts';
-import { hashOf } from '../model/consul/native-names.ts';
-import { RegistryError } from '../model/errors.ts';
-import type { Instance } from '../model/machine.ts';
-import { checkTargetsKey, type HostedInstance, paceOf } from '../model/nodes/hosted.ts';
+import type { HostedRegistration } from '../model/consul/compat-service.ts';
+import { type HostedInstance, paceOf } from '../model/nodes/hosted.ts';
+import { type HostNode, metadataOfNode } from '../model/nodes/node-records.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from '../model/nodes/node-times.ts';
-import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from '../model/nodes/nodes.ts';
 import { type RefusedService, refusedKey } from '../model/nodes/refused-services.ts';
-import type { Registration, Ttl } from '../model/records.ts';
-import { sortedJson } from '../model/validation/json-values.ts';
+import { completeChecks } from '../replicated/checks/check-schemas.ts';
+import type { ConsulCheck } from '../replicated/consul/compat.ts';
+import { standardEnvironmentIn } from '../replicated/consul/meta.ts';
+import { nodeInstanceKey } from '../replicated/consul/node-instance-key.ts';
+import { RegistryError } from '../replicated/errors.ts';
+import type { Instance } from '../replicated/machine.ts';
+import { checkTargetsKey } from '../replicated/nodes/hosted-checks.ts';
+import { agentCheckId, agentService, nodeKey } from '../replicated/nodes/nodes.ts';
+import type { Registration, Ttl } from '../replicated/records.ts';
+import { sortedJson } from '../replicated/validation/json-values.ts';
 import { type ConsulDefinition, parseService } from './definitions.ts';
 import { toRegistration } from './mapping.ts';
 
@@ -92,12 +95,6 @@ export function registrationOfNode(
     ...(environment && { environment }),
   };
   return { body: { ...body, id, version: node.version, metadata }, compat };
-}
-
-/** Returns the name and the id of the instance that stands for a node. */
-export function nodeInstanceKey(node: string): Pick<Registration, 'name' | 'id'> {
-  const agent = node.toLowerCase();
-  return { name: agentService, id: `${agent.replace(/[^a-z0-9-]/g, '-').slice(0, 100)}-${hashOf(agent)}` };
 }
 
 function invalidService(problem: string): RegistryError {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { isLoopback } from '../base/loopback.ts';
-import { endpointOf, endpointText } from '../model/endpoints.ts';
+import { endpointOf, endpointText } from '../replicated/endpoints.ts';
 import { serviceFields } from './known-fields.ts';
 import { respellTarget } from './probe-targets.ts';
 

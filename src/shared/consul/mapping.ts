@@ -1,17 +1,18 @@
 import semver from 'semver';
-import type { Compat, ConsulCheck } from '../model/compat.ts';
 import { environmentKeyProblems } from '../model/consul/environment-keys.ts';
-import { environmentIn, environmentKey } from '../model/consul/meta.ts';
 import { nativeId, nativeName } from '../model/consul/native-names.ts';
-import { nodeOf } from '../model/consul/shown-service.ts';
 import { minUpProblem } from '../model/drains/minimum-texts.ts';
-import { endpointText } from '../model/endpoints.ts';
-import { isFurther, suggestedEnvironment } from '../model/environment-names.ts';
-import { externalKey, nodeKey } from '../model/nodes/nodes.ts';
-import type { Metadata, Registration, RegistrationBody } from '../model/records.ts';
-import { checkInterface } from '../model/validation/interfaces.ts';
-import { isTag, metadata as metadataSchema } from '../model/validation/registration-schemas.ts';
-import { maxIndexedValues } from '../model/validation/validation.ts';
+import { externalKey } from '../model/nodes/node-records.ts';
+import { maxIndexedValues } from '../model/validation/instance-requests.ts';
+import type { Compat, ConsulCheck } from '../replicated/consul/compat.ts';
+import { nodeOf } from '../replicated/consul/compat.ts';
+import { environmentIn, environmentKey } from '../replicated/consul/meta.ts';
+import { endpointText } from '../replicated/endpoints.ts';
+import { isFurther, suggestedEnvironment } from '../replicated/environment-names.ts';
+import { nodeKey } from '../replicated/nodes/nodes.ts';
+import type { Metadata, Registration, RegistrationBody } from '../replicated/records.ts';
+import { checkInterface } from '../replicated/validation/interfaces.ts';
+import { isTag, metadata as metadataSchema } from '../replicated/validation/registration-schemas.ts';
 import type { ConsulDefinition } from './definitions.ts';
 
 /** The native metadata gets at most this much of `Meta`, and as much again of the tags. Only Consul's clients see the rest. */

@@ -4,9 +4,9 @@
  * Prometheus would take it for one of the user's services.
  */
 
-import type { ServiceScope } from '../model/compat.ts';
+import type { ServiceScope } from '../model/consul/compat-service.ts';
 import { distinctName, nativeName } from '../model/consul/native-names.ts';
-import { membersService } from '../model/members-service.ts';
+import { membersService } from '../replicated/members-service.ts';
 
 /** Consul lists its own servers under this name. */
 export const serversService = 'consul';

@@ -1,4 +1,4 @@
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../replicated/errors.ts';
 
 /**
  * Manifest has only the namespace and the partition `default`. If it ignored another name, the keys and services of

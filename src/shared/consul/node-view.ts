@@ -1,7 +1,8 @@
 import { longStep, slice } from '../base/slices.ts';
-import type { ListingView } from '../model/compat.ts';
-import { nodeOf, shownService } from '../model/consul/shown-service.ts';
-import { membersService } from '../model/members-service.ts';
+import type { ListingView } from '../model/consul/compat-service.ts';
+import { shownService } from '../model/consul/shown-service.ts';
+import { nodeOf } from '../replicated/consul/compat.ts';
+import { membersService } from '../replicated/members-service.ts';
 import type { Copy } from './copy-view.ts';
 
 /** The ids by which Consul's clients know an instance and its checks. */

@@ -3,7 +3,7 @@
  * This file rewrites those spellings before any validation, so the limits on targets see the address that a probe reaches.
  */
 
-import { endpointOf } from '../model/endpoints.ts';
+import { endpointOf } from '../replicated/endpoints.ts';
 
 /** The groups are the scheme with any credentials, the host with its port, and the rest. */
 const targetParts = /^(https?:\/\/(?:[^/?#]*@)?)?([^/?#]*)(.*)$/is;

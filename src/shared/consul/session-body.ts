@@ -1,7 +1,7 @@
 /** This file parses the body of `PUT /v1/session/create`. */
 
-import { maxChecksPerSession, type SessionRequest } from '../model/keys/sessions.ts';
-import { agentCheckId } from '../model/nodes/nodes.ts';
+import { maxChecksPerSession, type SessionRequest } from '../replicated/keys/sessions.ts';
+import { agentCheckId } from '../replicated/nodes/nodes.ts';
 import { Fields, invalid } from './fields.ts';
 import { secondsOf } from './go-duration.ts';
 import { sessionFields } from './known-fields.ts';

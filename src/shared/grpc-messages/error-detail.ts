@@ -1,6 +1,6 @@
 import { Metadata } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
-import { isErrorCode, RegistryError } from '../model/errors.ts';
+import { isErrorCode, RegistryError } from '../replicated/errors.ts';
 import { codecOf } from './plain-messages.ts';
 import { messageOf } from './protocol.ts';
 

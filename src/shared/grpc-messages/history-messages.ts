@@ -1,8 +1,8 @@
-import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
 import type { SearchHit, SearchQuery } from '../model/overview.ts';
-import type { InstanceRecord } from '../model/records.ts';
 import type { ReadOptions, ReadResponse } from '../model/service.ts';
+import type { ClusterEvent } from '../replicated/causes/cluster-events.ts';
+import type { InstanceRecord } from '../replicated/records.ts';
 import {
   fromFilter,
   fromQueryResponse,

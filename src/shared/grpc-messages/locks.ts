@@ -4,8 +4,9 @@
  * and a `Revocation`.
  */
 
-import type { ClaimRecord, ClaimWait, LockRecord, LocksPage, LocksQuery } from '../model/locks/locks.ts';
+import type { ClaimWait, LocksPage } from '../model/locks/lock-service.ts';
 import type { ReadOptions, ReadResponse } from '../model/service.ts';
+import type { ClaimRecord, LockRecord, LocksQuery } from '../replicated/locks/locks.ts';
 import { fromQueryResponse, type QueryResponse, toQueryResponse } from './query-messages.ts';
 
 export const locksServiceName = 'manifest.v1.Locks';

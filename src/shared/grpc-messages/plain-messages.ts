@@ -1,6 +1,6 @@
 import protobuf from 'protobufjs';
 import { memoize } from '../base/memoize.ts';
-import { type FieldName, fields as instanceFields } from '../model/stored/fields.ts';
+import { type FieldName, fields as instanceFields } from '../replicated/stored/fields.ts';
 
 /**
  * Encodes and decodes messages as plain objects in the registry's own form: a Timestamp is a string (RFC 3339), a Duration a

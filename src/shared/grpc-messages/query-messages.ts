@@ -1,15 +1,15 @@
 import type { DependencyGraph } from '../model/dependencies.ts';
 import type { FailedRegion, Overview, Problem } from '../model/overview.ts';
-import type { InstanceRecord } from '../model/records.ts';
 import type {
   CatalogPage,
-  InstanceFilter,
   InstancePage,
   ListQuery,
   ReadOptions,
   ReadResponse,
   ServiceSummary,
 } from '../model/service.ts';
+import type { InstanceFilter } from '../replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../replicated/records.ts';
 
 /** This file converts between the query messages of `proto/manifest/v1/registry.proto` and the registry's own types. */
 

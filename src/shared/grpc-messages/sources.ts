@@ -4,7 +4,8 @@
  */
 
 import type { ReadOptions, ReadResponse } from '../model/service.ts';
-import type { OpenSourceResult, SourceRecord } from '../model/sources/sources.ts';
+import type { OpenSourceResult } from '../model/sources/source-service.ts';
+import type { SourceRecord } from '../replicated/sources/sources.ts';
 import { fromQueryResponse, type QueryResponse, toQueryResponse } from './query-messages.ts';
 
 export const sourcesServiceName = 'manifest.v1.Sources';

@@ -1,5 +1,5 @@
-import { RegistryError } from '../model/errors.ts';
-import type { InstanceUpdate } from '../model/records.ts';
+import { RegistryError } from '../replicated/errors.ts';
+import type { InstanceUpdate } from '../replicated/records.ts';
 
 /** A protobuf field cannot be `null`, so `clear_metadata` stands for `metadata: null`, which removes all keys. */
 export interface UpdateRequest extends InstanceUpdate {

@@ -1,7 +1,8 @@
-import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type { GroupedWatchQuery, StatusGroup, StreamedEvent } from '../model/queries/grouped-watch.ts';
-import type { ChangeEvent, ChangeType, CopyAge, InstanceRecord, WatchedRecord } from '../model/records.ts';
+import type { ChangeEvent, CopyAge, WatchedRecord } from '../model/results.ts';
 import type { WatchOptions } from '../model/service.ts';
+import type { ClusterEvent } from '../replicated/causes/cluster-events.ts';
+import type { ChangeType, InstanceRecord } from '../replicated/records.ts';
 import { type FilterMessage, fromFilter, toFilter } from './query-messages.ts';
 
 /** This file converts between the messages of `Watch` and the registry's own types. */

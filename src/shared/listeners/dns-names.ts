@@ -1,8 +1,8 @@
 import { isIPv4 } from 'node:net';
 import { plainAddress } from '../base/networks.ts';
-import { allDatacenters, localDatacenter, nearestDatacenter } from '../model/regions/datacenters.ts';
 import { listedDatacenter } from '../model/regions/listed-regions.ts';
 import { isReserved } from '../model/selector/selector.ts';
+import { allDatacenters, localDatacenter, nearestDatacenter } from '../replicated/datacenters.ts';
 import type { Query } from './dns-packets.ts';
 
 /** What a name asks for (docs/dns.md#names). */

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
 import { isIP } from 'node:net';
 import { isLoopback } from '../base/loopback.ts';
-import { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../replicated/errors.ts';
 
 const safeMethods: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
 

@@ -5,9 +5,11 @@
  * `test/client-cases/client-partition-cases.json`.
  */
 
-import { type CheckRecord, silenceCodeOf } from './checks/checks.ts';
-import type { ChangeEvent, InstanceRecord, WatchedRecord } from './records.ts';
-import { isTakenAsUp } from './traffic.ts';
+import type { CheckRecord } from '../replicated/checks/checks.ts';
+import { isTakenAsUp } from '../replicated/conditions.ts';
+import type { InstanceRecord } from '../replicated/records.ts';
+import { silenceCodeOf } from './checks/probe-results.ts';
+import type { ChangeEvent, WatchedRecord } from './results.ts';
 
 /** A time in which a caller did not reach the registry, on the caller's monotonic clock. */
 export interface ClientPartition {

@@ -1,23 +1,7 @@
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
-import type { Environment, Status } from './records.ts';
+import type { CatalogNode } from '../replicated/queries/catalog-queries.ts';
+import type { Environment } from '../replicated/records.ts';
 import type { Verdict } from './verdict.ts';
-
-/**
- * A service is `up` if at least one instance is up. It is `missing` if other services depend on it and it has no
- * instance.
- */
-export type ServiceHealth = Status | 'missing';
-
-/** A service in the dependency graph, as the catalog counts it. */
-export interface CatalogNode {
-  readonly name: string;
-  readonly status: ServiceHealth;
-  readonly instances: number;
-  readonly instances_up: number;
-  readonly instances_unhealthy: number;
-  /** The sorted names of the services that any of the counted instances depends on. */
-  readonly dependencies: readonly string[];
-}
 
 /** A service in the dependency graph, with the verdict that a member adds. */
 export interface ServiceNode extends CatalogNode {

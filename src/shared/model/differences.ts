@@ -1,6 +1,6 @@
-import type { CheckRecord, CheckResult } from './checks/checks.ts';
+import type { CheckRecord, CheckResult } from '../replicated/checks/checks.ts';
+import { inService } from '../replicated/maintenance.ts';
 import type { PastChange } from './history.ts';
-import { inService } from './maintenance.ts';
 
 /** One field of an instance that a change modified, with its old and new value as text. */
 export interface Difference {

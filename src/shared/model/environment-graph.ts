@@ -4,8 +4,8 @@
  */
 
 import { inOneGo } from '../base/slices.ts';
+import { isPreview } from '../replicated/environment-names.ts';
 import type { DependencyGraph } from './dependencies.ts';
-import { isPreview } from './environment-names.ts';
 import { addingPreview } from './preview-graph.ts';
 import { type Verdict, verdictIn } from './verdict.ts';
 

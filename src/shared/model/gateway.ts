@@ -1,7 +1,7 @@
 /** What a gateway asks of the members besides the registry's API. `proto/manifest/v1/gateway.proto` describes the fields. */
 
-import type { HeartbeatTarget } from './records.ts';
-import type { InstanceFilter } from './service.ts';
+import type { InstanceFilter } from '../replicated/queries/catalog-queries.ts';
+import type { HeartbeatTarget } from '../replicated/records.ts';
 
 export const maxLookupsPerCall = 256;
 

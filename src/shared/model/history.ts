@@ -1,6 +1,7 @@
-import type { ClusterEvent } from './causes/cluster-events.ts';
-import type { ChangeType, InstanceRecord, WatchedRecord } from './records.ts';
-import type { InstanceFilter } from './service.ts';
+import type { ClusterEvent } from '../replicated/causes/cluster-events.ts';
+import type { InstanceFilter } from '../replicated/queries/catalog-queries.ts';
+import type { ChangeType, InstanceRecord } from '../replicated/records.ts';
+import type { WatchedRecord } from './results.ts';
 
 /** Selects the past changes to return. `parseHistoryQuery` validates it. */
 export interface HistoryQuery extends InstanceFilter {

@@ -1,5 +1,5 @@
-import { invalidField } from './errors.ts';
-import type { Ttl } from './records.ts';
+import { invalidField } from '../replicated/errors.ts';
+import type { Ttl } from '../replicated/records.ts';
 
 /** The defaults and bounds for lease times that the operator has configured, in seconds. */
 export interface TtlPolicy {
@@ -18,9 +18,6 @@ export const defaultTtlPolicy: TtlPolicy = {
   minimumSeconds: 1,
   maximumSeconds: 86_400,
 };
-
-/** No member can be configured with a lease time longer than this, which is one year. */
-export const maxTtlSeconds = 31_536_000;
 
 /**
  * Validates the lease times that an instance requests, and fills in the defaults for the missing times.

@@ -1,8 +1,8 @@
 /** Finds the tags that look like an environment, and do not have the effect that people expect (docs/environments.md). */
 
-import { environmentOfWord, environmentSpelled, isFurther, parseEnvironment } from './environment-names.ts';
-import type { Environment } from './records.ts';
-import { namesEnvironment } from './selector/selector.ts';
+import { environmentOfWord, environmentSpelled, isFurther, parseEnvironment } from '../replicated/environment-names.ts';
+import { namesEnvironment } from '../replicated/queries/tags.ts';
+import type { Environment } from '../replicated/records.ts';
 
 /** The tags are in lower case. */
 export interface Tagged {

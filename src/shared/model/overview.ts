@@ -1,7 +1,7 @@
+import type { Environment, Status } from '../replicated/records.ts';
 import type { ServiceFact } from './causes/service-facts.ts';
 import type { NotChecked } from './checks/not-checked.ts';
 import type { NodeProblem } from './nodes/node-problems.ts';
-import type { Environment, Status } from './records.ts';
 import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
 
 /**

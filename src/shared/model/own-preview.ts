@@ -1,7 +1,7 @@
 /** What a program in a preview does differently from other programs. `own_preview.py` has the same rules for Python. */
 
-import { isPreview, longName } from './environment-names.ts';
-import type { Environment } from './records.ts';
+import { isPreview, longName } from '../replicated/environment-names.ts';
+import type { Environment } from '../replicated/records.ts';
 
 /**
  * Places a registration without an environment in the program's preview, because it would otherwise serve production. Other

@@ -6,10 +6,7 @@
  * copies the mark and does not derive it, so an operator's change of the instance's environment refuses no call.
  */
 
-import type { Environment, Metadata } from './records.ts';
-
-/** The key of the metadata that has the mark. */
-export const servedAsKey = 'manifest_served_as';
+import type { Environment } from '../replicated/records.ts';
 
 /** The header of a request that has the mark. `serve` removes it, so that a program cannot pass it on. */
 export const serviceHeader = 'manifest-service';
@@ -21,10 +18,4 @@ export const refusalHeader = 'manifest-refused';
 /** Returns a mark such as `billing/production`, or `billing` without an environment. */
 export function servedAs(name: string, environment: Environment | undefined): string {
   return environment ? `${name}/${environment}` : name;
-}
-
-/** Returns the mark of an instance. Any client can write metadata, so a value that is no mark never reaches a header. */
-export function markOf(metadata: Metadata): string | undefined {
-  const mark = metadata[servedAsKey];
-  return typeof mark === 'string' && /^[a-z0-9-]{1,64}(\/[a-z0-9-]{1,63})?$/.test(mark) ? mark : undefined;
 }

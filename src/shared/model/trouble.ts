@@ -1,6 +1,6 @@
 /** The sentence with which `status` and the overview of the web UI name the services in trouble. */
 
-import { membersService } from './members-service.ts';
+import { membersService } from '../replicated/members-service.ts';
 import type { Overview, Problem } from './overview.ts';
 import { verdictText } from './verdict.ts';
 

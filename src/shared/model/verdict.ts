@@ -3,12 +3,12 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { isFurther, isPreview } from '../replicated/environment-names.ts';
+import { membersService } from '../replicated/members-service.ts';
+import { standsForNodes } from '../replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../replicated/records.ts';
 import { notChecked } from './checks/not-checked.ts';
-import { isFurther, isPreview } from './environment-names.ts';
-import { membersService } from './members-service.ts';
-import { standsForNodes } from './nodes/nodes.ts';
 import type { Unserved } from './overview.ts';
-import { assumedEnvironment, type Environment } from './records.ts';
 import { reachedAmong } from './selector/reach.ts';
 
 interface StateRow {

@@ -1,4 +1,4 @@
-import type { Metadata } from './records.ts';
+import type { Metadata } from '../replicated/records.ts';
 
 /** Returns the zone of an instance, or `''` if it has none. A file of services can give a zone such as 1 as a number. */
 export function zoneOf(metadata: Metadata | undefined): string {

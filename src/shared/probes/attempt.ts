@@ -1,8 +1,8 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { trusting } from '../base/trust.ts';
-import { type Check, type CheckResult, silenceOutputs } from '../model/checks/checks.ts';
-import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
+import { type Check, type CheckResult, silenceOutputs } from '../replicated/checks/checks.ts';
+import { type Endpoint, endpointOf, endpointText } from '../replicated/endpoints.ts';
 import { type Redirect, withRedirect } from './redirects.ts';
 import { trustedAuthorities } from './trusted-authorities.ts';
 

@@ -1,6 +1,6 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2';
-import type { Check, CheckResult } from '../model/checks/checks.ts';
-import { endpointText } from '../model/endpoints.ts';
+import type { Check, CheckResult } from '../replicated/checks/checks.ts';
+import { endpointText } from '../replicated/endpoints.ts';
 import type { Attempt } from './attempt.ts';
 import { maxResponseBytes } from './http-probe.ts';
 

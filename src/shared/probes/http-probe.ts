@@ -1,7 +1,8 @@
 import { type IncomingMessage, request } from 'node:http';
 import { version } from '../base/runtime/version.ts';
-import { asOutput, type Check, type CheckResult, maxOutputBytes } from '../model/checks/checks.ts';
-import { endpointOf } from '../model/endpoints.ts';
+import { asOutput } from '../model/checks/probe-results.ts';
+import { type Check, type CheckResult, maxOutputBytes } from '../replicated/checks/checks.ts';
+import { endpointOf } from '../replicated/endpoints.ts';
 import { type Attempt, ProbeEnd } from './attempt.ts';
 import { type HttpRequest, hasSecretHeaders, type Redirect, withoutSecrets, withRedirect } from './redirects.ts';
 

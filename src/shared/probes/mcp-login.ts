@@ -1,4 +1,4 @@
-import type { Check } from '../model/checks/checks.ts';
+import type { Check } from '../replicated/checks/checks.ts';
 import type { Attempt } from './attempt.ts';
 import { fetchHead, type HttpResponse, maxResponseBytes } from './http-probe.ts';
 import { jsonIn } from './mcp-replies.ts';

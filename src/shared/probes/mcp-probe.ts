@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { version } from '../base/runtime/version.ts';
-import { asOutput, type Check, type CheckResult, type ProbeResult } from '../model/checks/checks.ts';
 import type { McpFindings } from '../model/checks/mcp-findings.ts';
+import { asOutput, type ProbeResult } from '../model/checks/probe-results.ts';
+import type { Check, CheckResult } from '../replicated/checks/checks.ts';
 import type { Attempt } from './attempt.ts';
 import { resultOfStatus } from './http-probe.ts';
 import { asksForLogin, hasCredentials } from './mcp-login.ts';

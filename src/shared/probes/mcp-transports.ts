@@ -1,4 +1,4 @@
-import type { Check } from '../model/checks/checks.ts';
+import type { Check } from '../replicated/checks/checks.ts';
 import type { Attempt } from './attempt.ts';
 import { fetchHead, type HttpResponse, maxResponseBytes, resultOfStatus } from './http-probe.ts';
 import { isEventStream, type McpFields, type McpReply, replyIn, SseReader } from './mcp-replies.ts';

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import type { Endpoint } from '../model/endpoints.ts';
+import type { Endpoint } from '../replicated/endpoints.ts';
 
 /**
  * - `open`: the connection has stayed open, or the server has sent something.

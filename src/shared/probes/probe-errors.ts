@@ -1,4 +1,5 @@
-import { asOutput, type ProbeResult, silenceOutputs } from '../model/checks/checks.ts';
+import { asOutput, type ProbeResult } from '../model/checks/probe-results.ts';
+import { silenceOutputs } from '../replicated/checks/checks.ts';
 import { maxHeaderBytes } from './http-probe.ts';
 
 /** These errors mean that this member's machine lacks something. They say nothing about the target. */

@@ -1,6 +1,7 @@
-import type { Check, ProbeResult } from '../model/checks/checks.ts';
+import type { ProbeResult } from '../model/checks/probe-results.ts';
 import type { Registrant, TargetVerdict } from '../model/checks/probes.ts';
-import type { Endpoint } from '../model/endpoints.ts';
+import type { Check } from '../replicated/checks/checks.ts';
+import type { Endpoint } from '../replicated/endpoints.ts';
 
 export type Job = readonly [id: number, task: 'probe' | 'vet', check: Check, registrant: Registrant];
 

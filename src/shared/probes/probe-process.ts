@@ -1,9 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Logger } from 'pino';
-import type { Check, ProbeResult } from '../model/checks/checks.ts';
+import type { ProbeResult } from '../model/checks/probe-results.ts';
 import type { Probes, Registrant, TargetVerdict } from '../model/checks/probes.ts';
-import type { Endpoint } from '../model/endpoints.ts';
+import type { Check } from '../replicated/checks/checks.ts';
+import type { Endpoint } from '../replicated/endpoints.ts';
 import { type Job, type Jobs, type ProbeOutcome, signOfLifeMs } from './probe-messages.ts';
 
 /** The pause before a process that has ended starts again. */

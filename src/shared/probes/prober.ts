@@ -1,7 +1,7 @@
-import type { CheckType, ProbedType } from '../model/checks/checks.ts';
-import { asOutput, type Check, type ProbeResult } from '../model/checks/checks.ts';
+import { asOutput, type ProbeResult } from '../model/checks/probe-results.ts';
 import type { Probes, Registrant, TargetVerdict } from '../model/checks/probes.ts';
-import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
+import type { Check, CheckType, ProbedType } from '../replicated/checks/checks.ts';
+import { type Endpoint, endpointOf, endpointText } from '../replicated/endpoints.ts';
 import { Attempt, ProbeEnd } from './attempt.ts';
 import { probeGrpc } from './grpc-probe.ts';
 import { type ProbeOptions, probeHttp } from './http-probe.ts';

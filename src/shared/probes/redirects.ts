@@ -1,4 +1,5 @@
-import { asOutput, type Check, type CheckResult } from '../model/checks/checks.ts';
+import { asOutput } from '../model/checks/probe-results.ts';
+import type { Check, CheckResult } from '../replicated/checks/checks.ts';
 
 export type HttpRequest = Pick<Check, 'method' | 'headers' | 'body'>;
 

@@ -1,4 +1,4 @@
-import type { Metadata } from '../model/records.ts';
+import type { Metadata } from '../replicated/records.ts';
 
 /** The description in the registration, or else the description that an `mcp` check has read from the server. */
 export function descriptionIn({ description, mcp_description }: Metadata): string | undefined {

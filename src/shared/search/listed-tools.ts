@@ -1,5 +1,5 @@
 import type { McpTool } from '../model/checks/mcp-findings.ts';
-import type { Metadata } from '../model/records.ts';
+import type { Metadata } from '../replicated/records.ts';
 
 /** How many tools a service has, including those that did not fit into `metadata.mcp_tools`. */
 export function toolCountIn(metadata: Metadata): number {

@@ -1,5 +1,6 @@
-import { assumedEnvironment, type Registration } from '../model/records.ts';
-import { type Condition, choiceOf } from '../model/traffic.ts';
+import { choiceOf } from '../model/traffic.ts';
+import type { Condition } from '../replicated/conditions.ts';
+import { assumedEnvironment, type Registration } from '../replicated/records.ts';
 
 /**
  * Agents and editors get one instance of a service: one with the lowest rank. The table in `shared/model/traffic.ts` decides

@@ -1,4 +1,4 @@
-import type { Registration } from '../model/records.ts';
+import type { Registration } from '../replicated/records.ts';
 import { descriptionIn } from './description.ts';
 import { toolsIn } from './listed-tools.ts';
 

@@ -1,6 +1,6 @@
-import type { InstanceHeader, RegistrationHeader } from '../../shared/model/instance-header.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import type { Registration, Status } from '../../shared/model/records.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import type { Registration, Status } from '../../shared/replicated/records.ts';
 import {
   endOf,
   endOfText,
@@ -8,8 +8,8 @@ import {
   registrationFromParts,
   registrationToJson,
   startOf,
-} from '../../shared/model/stored/logged-registration.ts';
-import type { End } from '../../shared/model/stored/metadata-interner.ts';
+} from '../../shared/replicated/stored/logged-registration.ts';
+import type { End } from '../../shared/replicated/stored/metadata-interner.ts';
 import { type Counts, type Extras, extrasOf, storedInstance } from './instance-lines.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
 

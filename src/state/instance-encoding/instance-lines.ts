@@ -1,14 +1,14 @@
-import { checkStatuses } from '../../shared/model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../shared/model/instance-header.ts';
-import type { Instance } from '../../shared/model/machine.ts';
+import { checkStatuses } from '../../shared/replicated/checks/checks.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
 import {
   defaultWeight,
   drainHolders,
   type StoredMaintenance,
   storedMaintenance,
-} from '../../shared/model/maintenance.ts';
-import { presumptions, type Registration, type Status } from '../../shared/model/records.ts';
-import { registrationFromJson, registrationToJson } from '../../shared/model/stored/logged-registration.ts';
+} from '../../shared/replicated/maintenance.ts';
+import { presumptions, type Registration, type Status } from '../../shared/replicated/records.ts';
+import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
 
 /*

@@ -1,5 +1,5 @@
-import type { Command, Instance, Tombstone } from '../../shared/model/machine.ts';
-import type { Status } from '../../shared/model/records.ts';
+import type { Command, Instance, Tombstone } from '../../shared/replicated/machine.ts';
+import type { Status } from '../../shared/replicated/records.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../registry/commands.ts';
 import { firstLevel } from '../registry/levels.ts';

@@ -1,8 +1,8 @@
-import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../shared/model/instance-header.ts';
-import type { Instance, Stamp } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { conditionOf } from '../../shared/model/traffic.ts';
+import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/replicated/checks/checks.ts';
+import { conditionOf } from '../../shared/replicated/conditions.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
+import type { Instance, Stamp } from '../../shared/replicated/machine.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 
 /** The time at which the state of a check changes, and the revision that this change gets. */
 export interface CheckMoment extends Stamp {

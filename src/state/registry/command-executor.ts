@@ -1,9 +1,9 @@
 import { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
-import { nodeLimitOf, owningNodeOf } from '../../shared/model/access/node-limits.ts';
-import { writeReason } from '../../shared/model/causes/recorded-reasons.ts';
-import { firstIndexAtFounding } from '../../shared/model/consul/indexes.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+import { nodeLimitOf, owningNodeOf } from '../../shared/replicated/access/node-limits.ts';
+import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { firstIndexAtFounding } from '../../shared/replicated/consul/indexes.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type {
   AlignRostersCommand,
   Command,
@@ -15,11 +15,11 @@ import type {
   OpenTermCommand,
   TokenCommand,
   Tombstone,
-} from '../../shared/model/machine.ts';
-import { leftOnPurpose } from '../../shared/model/nodes/departure.ts';
-import { agentService, standsForNodes } from '../../shared/model/nodes/nodes.ts';
-import { ownerOf } from '../../shared/model/owners.ts';
-import type { ChangeType } from '../../shared/model/records.ts';
+} from '../../shared/replicated/machine.ts';
+import { leftOnPurpose } from '../../shared/replicated/nodes/departure.ts';
+import { agentService, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { ownerOf } from '../../shared/replicated/owners.ts';
+import type { ChangeType } from '../../shared/replicated/records.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { EventPacker } from './catalog/packed-events.ts';
 import { instanceOf } from './catalog/packed-registration.ts';

@@ -1,4 +1,4 @@
-import type { CommandRefusal, CommandResult, Instance } from '../../shared/model/machine.ts';
+import type { CommandRefusal, CommandResult, Instance } from '../../shared/replicated/machine.ts';
 import { formatTimestamp } from './catalog/views.ts';
 
 /** A refusal names at most this many missing dependencies, because the state remembers tens of thousands of results. */

@@ -1,8 +1,8 @@
 /** The types of the rows in `command-table.ts`, and of the protobuf messages that the rows convert. */
 
-import type { CheckUpdate } from '../../shared/model/compat.ts';
-import type { RestartRun } from '../../shared/model/drains/runs.ts';
-import type { ClaimLockCommand, ClaimName } from '../../shared/model/leases/lease-commands.ts';
+import type { CheckUpdate } from '../../shared/replicated/consul/compat.ts';
+import type { RestartRun } from '../../shared/replicated/drains/runs.ts';
+import type { ClaimLockCommand, ClaimName } from '../../shared/replicated/locks/lease-commands.ts';
 import type {
   AlignRostersCommand,
   CheckReport,
@@ -14,7 +14,7 @@ import type {
   SetMaintenanceCommand,
   SilenceNote,
   SlowPeriod,
-} from '../../shared/model/machine.ts';
+} from '../../shared/replicated/machine.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
 import type { WireSourceBodies } from './sources/source-rows.ts';

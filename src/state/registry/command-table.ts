@@ -1,14 +1,18 @@
 /** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
 
-import type { AuditReport } from '../../shared/model/access/audit.ts';
-import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/model/checks/checks.ts';
-import { checkOperations, fitsOlderReleases } from '../../shared/model/keys/transactions.ts';
-import type { Command, NotedMember, OpenTermCommand } from '../../shared/model/machine.ts';
-import { checkSourcedRegistration } from '../../shared/model/sources/source-puts.ts';
-import { levelOfRegistration } from '../../shared/model/stored/fields.ts';
-import { registrationFromJson, registrationToJson } from '../../shared/model/stored/logged-registration.ts';
-import { parseExpectation } from '../../shared/model/validation/expectation-request.ts';
-import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../../shared/model/validation/validation.ts';
+import type { AuditReport } from '../../shared/replicated/access/audit.ts';
+import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/replicated/checks/checks.ts';
+import { checkOperations, fitsOlderReleases } from '../../shared/replicated/keys/transactions.ts';
+import type { Command, NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
+import { checkSourcedRegistration } from '../../shared/replicated/sources/source-puts.ts';
+import { levelOfRegistration } from '../../shared/replicated/stored/fields.ts';
+import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
+import { parseExpectation } from '../../shared/replicated/validation/expectation-request.ts';
+import {
+  checkRegistration,
+  parseHeartbeatTarget,
+  parseResignation,
+} from '../../shared/replicated/validation/validation.ts';
 import type { CommandRow, Table, WireBodies } from './command-rows.ts';
 import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';

@@ -1,5 +1,5 @@
 import { loadCodec } from '../../consensus/log-encoding/load-proto.ts';
-import type { Command, Stamp } from '../../shared/model/machine.ts';
+import type { Command, Stamp } from '../../shared/replicated/machine.ts';
 import type { ClientCommand, CommandSender, WireBodies } from './command-rows.ts';
 import { commandTypes, rowOf } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
@@ -7,7 +7,7 @@ import { boundaryOf } from './environment-boundary.ts';
 export type { ClientCommand } from './command-rows.ts';
 export { maxLeasesPerCommand, maxReportsPerCommand } from './command-table.ts';
 
-import { type NodeLimit, type NodeLimited, nodeLimitOf } from '../../shared/model/access/node-limits.ts';
+import { type NodeLimit, type NodeLimited, nodeLimitOf } from '../../shared/replicated/access/node-limits.ts';
 
 /** The size limit of a client's command without its stamp. The largest heartbeat command takes about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;

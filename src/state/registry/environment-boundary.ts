@@ -1,5 +1,5 @@
-import { crossingOf } from '../../shared/model/access/environments.ts';
-import type { Command, CommandRefusal, InstanceCommand } from '../../shared/model/machine.ts';
+import { crossingOf } from '../../shared/replicated/access/environments.ts';
+import type { Command, CommandRefusal, InstanceCommand } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ClientCommand } from './command-rows.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';

@@ -5,13 +5,13 @@
  */
 
 import type { Sliced } from '../../shared/base/slices.ts';
-import { isProbed } from '../../shared/model/checks/checks.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import { unpackRegistration } from '../../shared/model/instance-header.ts';
-import { electionOf } from '../../shared/model/locks/election-groups.ts';
-import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { isServing, isTakenAsUp } from '../../shared/model/traffic.ts';
+import { isProbed } from '../../shared/replicated/checks/checks.ts';
+import { isServing, isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
+import { isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { sliceInstances } from './local-instances.ts';
 import { type LostLocks, sessionNodesOf } from './locks/lost-locks.ts';

@@ -1,14 +1,14 @@
 /** The rules that the state machine applies to the instances of separate environments and previews. */
 
-import { isFurther } from '../../shared/model/environment-names.ts';
+import { isFurther } from '../../shared/replicated/environment-names.ts';
 import {
   type EnvironmentRefusal,
   maxFurtherEnvironments,
   refusalOfMove,
-} from '../../shared/model/environment-refusals.ts';
-import type { CommandRefusal, RegisterCommand } from '../../shared/model/machine.ts';
-import { ownerOf } from '../../shared/model/owners.ts';
-import type { Registration } from '../../shared/model/records.ts';
+} from '../../shared/replicated/environment-refusals.ts';
+import type { CommandRefusal, RegisterCommand } from '../../shared/replicated/machine.ts';
+import { ownerOf } from '../../shared/replicated/owners.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
 /** Below `furtherEnvironmentsLevel`, no instance has a further environment, so nothing is refused. */

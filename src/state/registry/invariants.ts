@@ -3,12 +3,12 @@
  * All members apply the same log, so an assertion in production would stop all of them at once, and again at each start.
  */
 
-import { statusOfChecks } from '../../shared/model/checks/checks.ts';
-import { electionOf } from '../../shared/model/locks/election-groups.ts';
-import type { Instance } from '../../shared/model/machine.ts';
-import { holdersOf } from '../../shared/model/maintenance.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { statusOfChecks } from '../../shared/replicated/checks/checks.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import { holdersOf } from '../../shared/replicated/maintenance.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { isExcused } from './check-states.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import { failedChecksLevel, mergedElectionsLevel, presumptionLevel } from './levels.ts';

@@ -1,4 +1,4 @@
-import type { EventHeader } from '../../shared/model/instance-header.ts';
+import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 
 /** The form in which a snapshot stores `LastChanges`. All numbers are revisions. */
 export interface StoredChanges {

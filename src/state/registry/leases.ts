@@ -1,5 +1,5 @@
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import { positionOfTtl, removalByCheck } from './check-states.ts';
 import { type BareLease, isRenewable } from './locks/bare-leases.ts';
 

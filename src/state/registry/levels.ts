@@ -1,10 +1,10 @@
-import { nodeLimitOf } from '../../shared/model/access/node-limits.ts';
-import { type Check, isProbed } from '../../shared/model/checks/checks.ts';
-import { environmentSpelled, isFurther } from '../../shared/model/environment-names.ts';
-import { furtherEnvironmentsLevel } from '../../shared/model/environment-refusals.ts';
-import type { Command } from '../../shared/model/machine.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { levelOfCheck, levelOfCheckField, longTimeoutLevel } from '../../shared/model/stored/fields.ts';
+import { nodeLimitOf } from '../../shared/replicated/access/node-limits.ts';
+import { type Check, isProbed } from '../../shared/replicated/checks/checks.ts';
+import { environmentSpelled, isFurther } from '../../shared/replicated/environment-names.ts';
+import { furtherEnvironmentsLevel } from '../../shared/replicated/environment-refusals.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import { levelOfCheck, levelOfCheckField, longTimeoutLevel } from '../../shared/replicated/stored/fields.ts';
 import { rowOf } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
 

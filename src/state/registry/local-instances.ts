@@ -6,9 +6,10 @@ import {
   isProbed,
   needsHeartbeats,
   statusOfChecks,
-} from '../../shared/model/checks/checks.ts';
-import { displacesPreview } from '../../shared/model/environment-refusals.ts';
-import type { InstanceHeader } from '../../shared/model/instance-header.ts';
+} from '../../shared/replicated/checks/checks.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { displacesPreview } from '../../shared/replicated/environment-refusals.ts';
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type {
   CheckReport,
   CommandRefusal,
@@ -21,10 +22,9 @@ import type {
   RenewedLease,
   SetCheckCommand,
   Tombstone,
-} from '../../shared/model/machine.ts';
-import type { ChangeType, Registration } from '../../shared/model/records.ts';
-import { registrationToJson } from '../../shared/model/stored/logged-registration.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
+} from '../../shared/replicated/machine.ts';
+import type { ChangeType, Registration } from '../../shared/replicated/records.ts';
+import { registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { instanceOf } from './catalog/packed-registration.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';

@@ -1,5 +1,5 @@
-import { mix } from '../../shared/base/hashes.ts';
-import type { Stamp } from '../../shared/model/machine.ts';
+import { mix } from '../../shared/replicated/collections/hashes.ts';
+import type { Stamp } from '../../shared/replicated/machine.ts';
 
 /**
  * Fingerprints are kept for this many recent entries. A follower that is further behind is compared after it catches

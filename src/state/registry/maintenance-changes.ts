@@ -1,6 +1,6 @@
 /** Computes whether an instance is draining, and its weight, after a command. */
 
-import type { Instance, SetMaintenanceCommand } from '../../shared/model/machine.ts';
+import type { Instance, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
 import {
   defaultWeight,
   holdersOf,
@@ -8,8 +8,8 @@ import {
   maxWeight,
   orDefault,
   storedMaintenance,
-} from '../../shared/model/maintenance.ts';
-import type { Registration } from '../../shared/model/records.ts';
+} from '../../shared/replicated/maintenance.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
 import { causesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 

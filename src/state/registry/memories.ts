@@ -1,7 +1,7 @@
-import { hashOfText } from '../../shared/base/hashes.ts';
-import { nodeInstanceKey } from '../../shared/consul/hosted-registration.ts';
-import { shortFailureMs } from '../../shared/model/drains/runs.ts';
-import type { CommandResult, Tombstone } from '../../shared/model/machine.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import { nodeInstanceKey } from '../../shared/replicated/consul/node-instance-key.ts';
+import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
+import type { CommandResult, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Departure } from './drains/departures.ts';
 import { byteLimitsLevel, firstLevel, runsLevel } from './levels.ts';
 import { type RememberedRequest, type RequestLine, RequestPacker } from './request-lines.ts';

@@ -10,14 +10,14 @@ import {
   type NodeLimit,
   owningNodeOf,
   owningNodeOfSession,
-} from '../../shared/model/access/node-limits.ts';
-import type { KeyEntry, KeyOperation } from '../../shared/model/keys/keys.ts';
-import { isOnTree, isWrite } from '../../shared/model/keys/transactions.ts';
-import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/model/machine.ts';
-import { nodeNameOf, silentSince, standsForNodes } from '../../shared/model/nodes/nodes.ts';
-import { isHosted } from '../../shared/model/owners.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+} from '../../shared/replicated/access/node-limits.ts';
+import type { KeyEntry, KeyOperation } from '../../shared/replicated/keys/keys.ts';
+import { isOnTree, isWrite } from '../../shared/replicated/keys/transactions.ts';
+import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
+import { nodeNameOf, silentSince, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { isHosted } from '../../shared/replicated/owners.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { nodeNamed } from './catalog/node-instances.ts';
 import type { InstanceDrains } from './drains/instance-drains.ts';

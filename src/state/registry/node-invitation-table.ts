@@ -5,10 +5,10 @@ import {
   invitationIdOf,
   isEnrolledToken,
   type StoredNodeInvitation,
-} from '../../shared/model/access/node-invitations.ts';
-import { owningNodeOfSession } from '../../shared/model/access/node-limits.ts';
-import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../../shared/model/machine.ts';
-import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../../shared/model/tokens.ts';
+} from '../../shared/replicated/access/node-invitations.ts';
+import { owningNodeOfSession } from '../../shared/replicated/access/node-limits.ts';
+import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../../shared/replicated/access/tokens.ts';
+import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { TokenTable } from './token-table.ts';

@@ -5,11 +5,11 @@
  * instance that had failed is presumed to be unhealthy, so that it is no fallback, and the reports still show it.
  */
 
-import type { CheckState } from '../../shared/model/checks/checks.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../shared/model/instance-header.ts';
-import { isEngineSilent } from '../../shared/model/nodes/engine-check.ts';
-import type { Presumption } from '../../shared/model/records.ts';
-import { conditionOf, isUnchecked } from '../../shared/model/traffic.ts';
+import type { CheckState } from '../../shared/replicated/checks/checks.ts';
+import { conditionOf, isUnchecked } from '../../shared/replicated/conditions.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
+import { isEngineSilent } from '../../shared/replicated/nodes/engine-check.ts';
+import type { Presumption } from '../../shared/replicated/records.ts';
 import { isExcused } from './check-states.ts';
 
 /**

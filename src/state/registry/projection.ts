@@ -1,8 +1,8 @@
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
-import type { EventHeader } from '../../shared/model/instance-header.ts';
-import type { RegistryEvent, RosterPart } from '../../shared/model/machine.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import type { EventHeader } from '../../shared/replicated/instance-header.ts';
+import type { RegistryEvent, RosterPart } from '../../shared/replicated/machine.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
-import type { ClusterEvent } from '../../shared/model/causes/cluster-events.ts';
+import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
 import type {
   AlignRostersCommand,
   ApplyOutcome,
@@ -12,8 +12,8 @@ import type {
   ResignCommand,
   Stamp,
   Tombstone,
-} from '../../shared/model/machine.ts';
-import { isRenewal } from '../../shared/model/sources/source-commands.ts';
+} from '../../shared/replicated/machine.ts';
+import { isRenewal } from '../../shared/replicated/sources/source-commands.ts';
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { instanceOf } from './catalog/packed-registration.ts';
 import { type Change, eventsOf } from './catalog/status-runs.ts';

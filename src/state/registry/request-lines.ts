@@ -1,5 +1,5 @@
-import { hashOfText } from '../../shared/base/hashes.ts';
-import type { CommandRefusal, CommandResult } from '../../shared/model/machine.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import type { CommandRefusal, CommandResult } from '../../shared/replicated/machine.ts';
 import { checkCounts, parsed } from '../instance-encoding/stored-values.ts';
 import { stepsOf } from './keys/key-encoding.ts';
 

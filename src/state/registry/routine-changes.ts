@@ -1,4 +1,4 @@
-import type { RegistryEvent } from '../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Renewal } from './catalog/renewal.ts';
 import { isRoutine } from './catalog/routine.ts';

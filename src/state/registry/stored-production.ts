@@ -4,10 +4,10 @@
  * move in the entry that raises the feature level.
  */
 
-import { environmentIn } from '../../shared/model/consul/meta.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { Registration } from '../../shared/model/records.ts';
-import { sealed } from '../../shared/model/validation/validation.ts';
+import { environmentIn } from '../../shared/replicated/consul/meta.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
+import { sealed } from '../../shared/replicated/validation/validation.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { Row } from './catalog/rows.ts';
 import { storedProductionLevel } from './levels.ts';

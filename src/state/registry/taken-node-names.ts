@@ -1,7 +1,7 @@
-import type { CommandRefusal, RegisterCommand } from '../../shared/model/machine.ts';
-import { claimOf, isHolderOf } from '../../shared/model/nodes/name-claims.ts';
-import { silentSince } from '../../shared/model/nodes/nodes.ts';
-import { ownerOf } from '../../shared/model/owners.ts';
+import type { CommandRefusal, RegisterCommand } from '../../shared/replicated/machine.ts';
+import { claimOf, isHolderOf } from '../../shared/replicated/nodes/name-claims.ts';
+import { silentSince } from '../../shared/replicated/nodes/nodes.ts';
+import { ownerOf } from '../../shared/replicated/owners.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { leaseMismatch } from './command-results.ts';
 

@@ -1,15 +1,15 @@
 /** The rows of `command-table.ts` for tokens, and for the invitations that create tokens. */
 
-import type { Enrolment } from '../../shared/model/access/node-invitations.ts';
-import { limitedReadersLevel } from '../../shared/model/access/read-limits.ts';
-import type { NodeInvitationCommand, TokenCommand } from '../../shared/model/machine.ts';
-import { type Rights, rightsOf } from '../../shared/model/tokens.ts';
+import type { Enrolment } from '../../shared/replicated/access/node-invitations.ts';
+import { limitedReadersLevel } from '../../shared/replicated/access/read-limits.ts';
+import { type Rights, rightsOf } from '../../shared/replicated/access/tokens.ts';
+import type { NodeInvitationCommand, TokenCommand } from '../../shared/replicated/machine.ts';
 import {
   invitationId,
   parseNodeInvitationRequest,
   sha256,
-} from '../../shared/model/validation/node-invitation-request.ts';
-import { parseTokenRequest, tokenName } from '../../shared/model/validation/token-request.ts';
+} from '../../shared/replicated/validation/node-invitation-request.ts';
+import { parseTokenRequest, tokenName } from '../../shared/replicated/validation/token-request.ts';
 import type { Table } from './command-rows.ts';
 
 /** One `note-token-use` command lists the hashes of at most this many tokens. */

@@ -1,7 +1,7 @@
-import { readGrantOf } from '../../shared/model/access/read-limits.ts';
-import { isEnvironment, isFurther } from '../../shared/model/environment-names.ts';
-import type { CommandResult, TokenCommand } from '../../shared/model/machine.ts';
-import { type Rights, rightsOf, type StoredToken } from '../../shared/model/tokens.ts';
+import { readGrantOf } from '../../shared/replicated/access/read-limits.ts';
+import { type Rights, rightsOf, type StoredToken } from '../../shared/replicated/access/tokens.ts';
+import { isEnvironment, isFurther } from '../../shared/replicated/environment-names.ts';
+import type { CommandResult, TokenCommand } from '../../shared/replicated/machine.ts';
 
 /** The limit on the number of tokens. If each token has 32 long patterns of services, those take 30 MB together. */
 export const maxTokens = 10_000;

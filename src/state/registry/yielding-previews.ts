@@ -3,12 +3,12 @@
  * gets an id that both use, as happens if they share a deployment file, and its node drains without the preview.
  */
 
-import { isPreview } from '../../shared/model/environment-names.ts';
-import { displacesPreview, type EnvironmentRefusal } from '../../shared/model/environment-refusals.ts';
-import type { RegistrationHeader } from '../../shared/model/instance-header.ts';
-import type { Command } from '../../shared/model/machine.ts';
-import { standsForNodes } from '../../shared/model/nodes/nodes.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import { displacesPreview, type EnvironmentRefusal } from '../../shared/replicated/environment-refusals.ts';
+import type { RegistrationHeader } from '../../shared/replicated/instance-header.ts';
+import type { Command } from '../../shared/replicated/machine.ts';
+import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { Elections } from './locks/elections.ts';
 import type { Tombstones } from './memories.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';

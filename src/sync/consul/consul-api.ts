@@ -3,7 +3,7 @@ import { Ending } from '../../client/calls/ending.ts';
 import { caIn } from '../../client/calls/member.ts';
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
 import { type FetchOptions, failureOf, type OutgoingRequest, readText, send } from '../../client/rest/requests.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { OriginError } from '../origin-error.ts';
 
 export interface ConsulResponse {

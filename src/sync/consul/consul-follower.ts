@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import { sleep } from '../../client/calls/facilities.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
 import { serversService } from '../../shared/consul/members-alias.ts';
-import type { SourceInstance } from '../../shared/model/sources/sources.ts';
+import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import { OriginError } from '../origin-error.ts';
 import type { SyncLog, SyncProblem } from '../problems.ts';

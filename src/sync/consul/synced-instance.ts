@@ -1,11 +1,12 @@
 import { type CheckDefinition, parseService } from '../../shared/consul/definitions.ts';
 import { type HealthEntry, probeOf, registrationOf, type ShownCheck } from '../../shared/consul/imported.ts';
 import { toRegistration } from '../../shared/consul/mapping.ts';
-import { hashOf, nativeName } from '../../shared/model/consul/native-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { defaultWeight, maxWeight } from '../../shared/model/maintenance.ts';
-import { membersService } from '../../shared/model/members-service.ts';
-import type { SourceInstance } from '../../shared/model/sources/sources.ts';
+import { nativeName } from '../../shared/model/consul/native-names.ts';
+import { hashOf } from '../../shared/replicated/consul/node-instance-key.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { defaultWeight, maxWeight } from '../../shared/replicated/maintenance.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import { idWithHash } from '../ids.ts';
 
 /** Returns the id of an instance of Consul in a source. Consul's ids are unique only within a node. */

@@ -1,14 +1,9 @@
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
-import {
-  countItems,
-  maxChangeBytes,
-  maxItemsPerChange,
-  type SourceChangeResult,
-  type SourceInstance,
-} from '../../shared/model/sources/sources.ts';
-import { isTakenAsUp } from '../../shared/model/traffic.ts';
-import { sortedJson } from '../../shared/model/validation/json-values.ts';
+import { maxChangeBytes, type SourceChangeResult } from '../../shared/model/sources/source-service.ts';
+import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { countItems, maxItemsPerChange, type SourceInstance } from '../../shared/replicated/sources/sources.ts';
+import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { keyOf, type WantedInstance, type WantedState } from './wanted-state.ts';
 
 export type RefusedInstance = SourceChangeResult['refused'][number];

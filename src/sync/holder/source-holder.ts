@@ -3,21 +3,24 @@ import { asRegistryError, isMismatch, isUnknown } from '../../client/calls/call-
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { backoffMs, jittered } from '../../shared/base/backoff.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
 import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
-import type { InstanceKey, RegistryService } from '../../shared/model/service.ts';
+import type { RegistryService } from '../../shared/model/service.ts';
+import type {
+  OpenSourceRequest,
+  SourceChangeResult,
+  SourceService,
+} from '../../shared/model/sources/source-service.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import {
   countItems,
   defaultSourceTimes,
   type Omissions,
-  type OpenSourceRequest,
   type SourceChange,
-  type SourceChangeResult,
   type SourceInstance,
   type SourceRecord,
-  type SourceService,
   type SourceTimes,
-} from '../../shared/model/sources/sources.ts';
+} from '../../shared/replicated/sources/sources.ts';
 import { Differences, type RefusedInstance } from './differences.ts';
 import { keyOf, WantedState } from './wanted-state.ts';
 

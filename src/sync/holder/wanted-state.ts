@@ -1,5 +1,5 @@
-import type { InstanceKey } from '../../shared/model/service.ts';
-import type { SourceInstance } from '../../shared/model/sources/sources.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
 
 export interface WantedInstance {
   readonly instance: SourceInstance;

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { endpointText } from '../../shared/model/endpoints.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import { accessInKubeconfig, type ClusterAccess, invalid, readSavedFile } from './kubeconfig.ts';
 
 export interface AccessFlags {

@@ -1,10 +1,10 @@
 /** This file turns labelled Services and their EndpointSlices into instances. It does no I/O. */
 
 import semver from 'semver';
-import { longName } from '../../shared/model/environment-names.ts';
-import type { Environment } from '../../shared/model/records.ts';
-import type { Omissions, SourceInstance } from '../../shared/model/sources/sources.ts';
-import { maxIdCharacters } from '../../shared/model/validation/registration-schemas.ts';
+import { longName } from '../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
+import type { Omissions, SourceInstance } from '../../shared/replicated/sources/sources.ts';
+import { maxIdCharacters } from '../../shared/replicated/validation/registration-schemas.ts';
 import { idWithHash } from '../ids.ts';
 import { interfacesOf, mainInterfaceMetadata, portLabelProblem } from './exported-ports.ts';
 import { compareText, labelProblem, shortHash } from './names.ts';

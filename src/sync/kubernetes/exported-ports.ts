@@ -1,6 +1,6 @@
 /** This file turns the ports of an exported Service into interfaces, and chooses the main interface. It does no I/O. */
 
-import { endpointsOf, endpointText, mainInterfaceKey } from '../../shared/model/endpoints.ts';
+import { endpointsOf, endpointText, mainInterfaceKey } from '../../shared/replicated/endpoints.ts';
 import { compareText, protocolOf } from './names.ts';
 import { keyOf, labels, type Port, type Service } from './objects.ts';
 

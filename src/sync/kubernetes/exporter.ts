@@ -1,7 +1,7 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { OriginReports, Report } from '../origin.ts';
 import { type SyncLog, SyncProblems } from '../problems.ts';
 import { exportedInstances } from './exported-instances.ts';

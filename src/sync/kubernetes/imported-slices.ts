@@ -2,11 +2,12 @@
 
 import { isIP } from 'node:net';
 import { inNetworks, plainAddress } from '../../shared/base/networks.ts';
-import { endpointsOf, type InterfaceEndpoint } from '../../shared/model/endpoints.ts';
-import { environmentProblem, isEnvironment, isFurther, longName } from '../../shared/model/environment-names.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import { reachedAmong } from '../../shared/model/selector/reach.ts';
-import { choiceOf, chosenRecords, conditionOfRecord, never } from '../../shared/model/traffic.ts';
+import { choiceOf, chosenRecords, never } from '../../shared/model/traffic.ts';
+import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
+import { endpointsOf, type InterfaceEndpoint } from '../../shared/replicated/endpoints.ts';
+import { environmentProblem, isEnvironment, isFurther, longName } from '../../shared/replicated/environment-names.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { compareText, labelProblem, protocolOf, shortHash } from './names.ts';
 import {
   type EndpointSlice,

@@ -1,7 +1,7 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { SourceHolder } from '../holder/source-holder.ts';
 import { withHint } from '../origin-error.ts';
 import { type SyncLog, SyncProblems } from '../problems.ts';

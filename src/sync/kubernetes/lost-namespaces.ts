@@ -1,8 +1,8 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import type { RegistryService } from '../../shared/model/service.ts';
-import type { Omissions, SourceInstance } from '../../shared/model/sources/sources.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import type { Omissions, SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import { silenceMs } from './kubernetes-api.ts';
 import type { WatchedNamespace } from './watched-lists.ts';
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { serviceName } from '../../shared/model/validation/registration-schemas.ts';
+import { serviceName } from '../../shared/replicated/validation/registration-schemas.ts';
 import type { Port } from './objects.ts';
 
 export function shortHash(...parts: readonly unknown[]): string {

@@ -2,14 +2,16 @@
 
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { hashOf } from '../../shared/model/consul/native-names.ts';
-import { defaultWeight } from '../../shared/model/maintenance.ts';
-import type { InstanceRecord, Status, WatchedRecord } from '../../shared/model/records.ts';
-import type { InstanceKey } from '../../shared/model/service.ts';
-import { maxChangeBytes, type SourceInstance } from '../../shared/model/sources/sources.ts';
-import { conditionOfRecord, type HealthState } from '../../shared/model/traffic.ts';
-import { checkJson } from '../../shared/model/validation/json-values.ts';
-import { instanceId, maxIdCharacters, serviceName } from '../../shared/model/validation/registration-schemas.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
+import { maxChangeBytes } from '../../shared/model/sources/source-service.ts';
+import { conditionOfRecord, type HealthState } from '../../shared/replicated/conditions.ts';
+import { hashOf } from '../../shared/replicated/consul/node-instance-key.ts';
+import { defaultWeight } from '../../shared/replicated/maintenance.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord, Status } from '../../shared/replicated/records.ts';
+import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
+import { checkJson } from '../../shared/replicated/validation/json-values.ts';
+import { instanceId, maxIdCharacters, serviceName } from '../../shared/replicated/validation/registration-schemas.ts';
 import { idWithHash } from '../ids.ts';
 
 /** A record as a watch of a peer region delivers it. `unreadable` says why the rest of its event could not be read. */

@@ -1,5 +1,5 @@
-import type { InstanceKey } from '../../shared/model/service.ts';
-import type { Omissions, SourceInstance } from '../../shared/model/sources/sources.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Omissions, SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import { keyOf } from '../holder/wanted-state.ts';
 import { copyKeyOf, copyOf, type RegionRecord } from './copies.ts';
 

@@ -3,7 +3,7 @@
 import { isUntrusted, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { caAdvice } from '../../client/rest/requests.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 
 /** Returns a text of the peer region as one short line without control characters. */

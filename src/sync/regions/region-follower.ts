@@ -2,11 +2,7 @@ import { asRegistryError, isWrongQuery } from '../../client/calls/call-errors.ts
 import { onAbort } from '../../client/calls/ending.ts';
 import { visibilityIn } from '../../client/calls/watch-position.ts';
 import type { WatchCallOptions } from '../../client/calls/watches.ts';
-import { allEnvironments } from '../../shared/model/environment-names.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import { membersService } from '../../shared/model/members-service.ts';
-import { isNodeInstance } from '../../shared/model/nodes/nodes.ts';
-import type { WatchEvent } from '../../shared/model/records.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
 import type {
   CallOptions,
   ClusterService,
@@ -14,7 +10,11 @@ import type {
   InstanceWatchQuery,
   RegistryService,
 } from '../../shared/model/service.ts';
-import type { SourceInstance } from '../../shared/model/sources/sources.ts';
+import { allEnvironments } from '../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import { isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
+import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { SyncLog, SyncProblem } from '../problems.ts';

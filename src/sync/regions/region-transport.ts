@@ -8,10 +8,10 @@ import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { withoutAllEnvironments } from '../../client/rest/optional-fields.ts';
 import { failureOf, partsOf, read, readText, send } from '../../client/rest/requests.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { isErrorCode, RegistryError } from '../../shared/model/errors.ts';
 import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
-import type { ChangeEvent, WatchEvent } from '../../shared/model/records.ts';
+import type { ChangeEvent, WatchEvent } from '../../shared/model/results.ts';
 import type { ClusterWatchQuery, ReadOptions } from '../../shared/model/service.ts';
+import { isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import type { RegionRecord } from './copies.ts';
 
 /** The rest of a longer line is skipped. The events of a working registry are much shorter. */

@@ -1,4 +1,4 @@
-import { rightsText } from '../../shared/model/tokens.ts';
+import { rightsText } from '../../shared/model/access/token-service.ts';
 import { state } from '../live/freshness.ts';
 import { gate, session, signOut } from './session.ts';
 import './access.css';

@@ -1,7 +1,7 @@
 import { bearerToken } from '../../client/calls/token.ts';
 import { type OutgoingRequest, request } from '../../client/rest/requests.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { refusalIn } from '../live/refusal.ts';
 import { registryUrl } from '../registry-url.ts';
 import { changeSession, refuse, token } from './session.ts';

@@ -1,5 +1,5 @@
 import { batch, computed, signal } from '@preact/signals';
-import type { IdentityRecord } from '../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import type { AccessRefusal } from '../live/refusal.ts';
 import { registryUrl } from '../registry-url.ts';
 import { recall, remember } from '../storage.ts';

@@ -1,6 +1,6 @@
 import { failureOf } from '../../client/rest/requests.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { token } from '../access/session.ts';
 import { hasLeader, respondingUrl } from '../live/freshness.ts';
 import { registryUrl } from '../registry-url.ts';

@@ -3,7 +3,7 @@
  * browsers, proxies and members would normalize a name with `//`, `.` or `..` into the name of another key.
  */
 
-import type { KeyEntry } from '../../shared/model/keys/keys.ts';
+import type { KeyEntry } from '../../shared/replicated/keys/keys.ts';
 import { askConsul, freshness } from './ask-consul.ts';
 import { listablePrefix, namesInFolder } from './key-names.ts';
 import { fromBase64, toBase64 } from './values.ts';

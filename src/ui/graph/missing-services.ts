@@ -2,7 +2,7 @@ import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import { GraphMaker } from '../../shared/model/dependency-graph.ts';
 import type { Problem } from '../../shared/model/overview.ts';
-import type { WatchedRecord } from '../../shared/model/records.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
 
 /** A failed service, and the services that depend on it. */
 export type Broken = Pick<Problem, 'service' | 'dependents' | 'verdict'>;

@@ -3,7 +3,7 @@ import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
 import { findingGraphWith } from '../../shared/model/preview-graph.ts';
-import type { WatchedRecord } from '../../shared/model/records.ts';
+import type { WatchedRecord } from '../../shared/model/results.ts';
 import { useView } from '../live/use-view.ts';
 import { type Broken, neededBy, withMissing } from './missing-services.ts';
 

@@ -3,8 +3,8 @@
 import { isForeign } from '../../client/calls/call-errors.ts';
 import type { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { has } from '../../shared/model/advice/findings.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
  * Returns the address of a working member, preferably the member that served the page. The status must be checked

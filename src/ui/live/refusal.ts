@@ -1,6 +1,6 @@
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { isExpiredToken } from '../../client/older-errors.ts';
-import { RegistryError } from '../../shared/model/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** Describes why a member refuses all reads of this page: it requires a token, or TLS. */
 export interface AccessRefusal {

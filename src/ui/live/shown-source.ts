@@ -1,4 +1,4 @@
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 
 const colours = { current: '', behind: 'warn', stale: 'bad' } as const;
 

@@ -1,22 +1,22 @@
 import type { WatchersAtMembers } from '../../client/calls/registry-calls.ts';
 import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
-import type { RegistryError } from '../../shared/model/errors.ts';
 import type { FigureHistory } from '../../shared/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
-import type { LocksPage, LocksQuery } from '../../shared/model/locks/locks.ts';
+import type { LocksPage } from '../../shared/model/locks/lock-service.ts';
 import type { Overview, SearchHit, SearchQuery } from '../../shared/model/overview.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
-  CatalogQuery,
   ClusterStatus,
-  InstanceFilter,
   InstancePage,
   ListQuery,
 } from '../../shared/model/service.ts';
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
+import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { LocksQuery } from '../../shared/replicated/locks/locks.ts';
+import type { CatalogQuery, InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import type { Portion } from './packing.ts';
 import type { AccessRefusal } from './refusal.ts';
 

@@ -1,6 +1,6 @@
-import { isProbed } from '../../shared/model/checks/checks.ts';
 import { resultText } from '../../shared/model/differences.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { isProbed } from '../../shared/replicated/checks/checks.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { exactDuration } from './time.tsx';
 
 /** Lists the result, the target and the options of each check as name-value pairs, for the details of a record. */

@@ -1,6 +1,7 @@
-import type { CheckRecord, CheckStatus } from '../../shared/model/checks/checks.ts';
-import { silenceText, silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
+import { silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
+import { silenceText } from '../../shared/replicated/causes/recorded-reasons.ts';
+import type { CheckRecord, CheckStatus } from '../../shared/replicated/checks/checks.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 type Checked = Pick<InstanceRecord, 'checks'>;
 

@@ -3,10 +3,7 @@
  * instances to reach a verdict of its own. The functions are pure, so that tests can compare them with other reports.
  */
 
-import type { ServiceHealth } from '../../shared/model/dependencies.ts';
 import type { Problem, ProblemKind } from '../../shared/model/overview.ts';
-import type { InstanceRecord } from '../../shared/model/records.ts';
-import { isServing } from '../../shared/model/traffic.ts';
 import {
   countFailing,
   type EnvironmentVerdict,
@@ -20,6 +17,9 @@ import {
   verdictsOf,
   verdictText,
 } from '../../shared/model/verdict.ts';
+import { isServing } from '../../shared/replicated/conditions.ts';
+import type { ServiceHealth } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { IconName } from './icon-shapes.ts';
 import { count } from './words.ts';
 

@@ -1,4 +1,4 @@
-import type { SourceRecord } from '../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { nowMs } from '../live/clock.ts';
 import { hasLeader, knownAtMs } from '../live/freshness.ts';
 import { type ShownSource, shownSource } from '../live/shown-source.ts';

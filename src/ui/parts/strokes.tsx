@@ -1,4 +1,4 @@
-import type { Status } from '../../shared/model/records.ts';
+import type { Status } from '../../shared/replicated/records.ts';
 import './strokes.css';
 
 interface StrokesProps {

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { isFurther, isPreview } from '../../shared/model/environment-names.ts';
-import type { Environment } from '../../shared/model/records.ts';
+import { isFurther, isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { token } from '../access/session.ts';
 import { respondingUrl } from '../live/freshness.ts';
 import { compareNaturally } from '../parts/lists/natural-order.ts';

@@ -12,7 +12,7 @@ import { HttpFront } from '../../../src/agent/forward/http-front.ts';
 import { type AgentLimits, agentLimits } from '../../../src/agent/forward/limits.ts';
 import { createForwarding, type ForwardingOptions } from '../../../src/agent/forwarding.ts';
 import type { Facilities } from '../../../src/client/calls/facilities.ts';
-import type { Endpoint } from '../../../src/shared/model/endpoints.ts';
+import type { Endpoint } from '../../../src/shared/replicated/endpoints.ts';
 import { freePorts } from '../../harness/cluster.ts';
 import { decode } from '../../server/api/dns/dns-member.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { TestHost } from './test-host.ts';
 

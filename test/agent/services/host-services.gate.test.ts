@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { identityMs } from '../../../src/agent/services/callers.ts';
 import { maxServices } from '../../../src/agent/services/inventory.ts';
 import { callerWaitMs } from '../../../src/agent/services/member-calls.ts';
-import { hostedPath, maxHostedChecks } from '../../../src/shared/model/nodes/hosted.ts';
+import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
+import { maxHostedChecks } from '../../../src/shared/replicated/nodes/hosted-checks.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';

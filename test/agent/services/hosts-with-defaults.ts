@@ -1,6 +1,6 @@
 import type { ServiceDefault } from '../../../src/agent/config/agent-config.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import type { Secured } from '../../server/security/secured.ts';
 import { TestHost } from './test-host.ts';
 

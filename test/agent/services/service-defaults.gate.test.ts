@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
-import { isDefaultCheck, keysFromDefaults } from '../../../src/shared/model/nodes/service-defaults.ts';
+import { isDefaultCheck, keysFromDefaults } from '../../../src/shared/replicated/nodes/service-defaults.ts';
 import { ScriptedEngine } from '../../harness/scripted-engine.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { type Secured, startSecured } from '../../server/security/secured.ts';

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { identityMs } from '../../../src/agent/services/callers.ts';
 import { renderOverview } from '../../../src/cli/terminal/overview.ts';
-import { nodeInstanceKey } from '../../../src/shared/consul/hosted-registration.ts';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
+import { nodeInstanceKey } from '../../../src/shared/replicated/consul/node-instance-key.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 

@@ -1,4 +1,4 @@
-import type { ChangeEvent, WatchedRecord } from '../../../src/shared/model/records.ts';
+import type { ChangeEvent, WatchedRecord } from '../../../src/shared/model/results.ts';
 
 /** One change of the registry, as a watcher receives it. */
 export interface Change {

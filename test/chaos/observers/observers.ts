@@ -3,7 +3,7 @@ import { once, setMaxListeners } from 'node:events';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { type KeptRegistration, ManifestClient as RestClient, type ServiceView } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { Link } from '../../harness/link.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';

@@ -1,4 +1,4 @@
-import type { WatchedRecord } from '../../../src/shared/model/records.ts';
+import type { WatchedRecord } from '../../../src/shared/model/results.ts';
 import { type Change, isChange, type Log, listedLine, type Part, toChange } from './log.ts';
 
 /** The changes that all watchers received together. They must agree on the change of each revision. */

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { reportRefusal } from '../../../src/server/api/access/limited-readers.ts';
-import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { EnvironmentVerdict } from '../../../src/shared/model/verdict.ts';
+import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 const waitMs = 900_000;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { resultOf } from '../../../src/agent/containers/states.ts';
 import { evidenceOf } from '../../../src/cli/drain/evidence.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 
 test.each([
   ['with', { Health: { Status: 'healthy' } }, null],

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
+import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 const host = '10.0.0.1';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 const outage = (message = 'No leader.') => new RegistryError('service_unavailable', message);

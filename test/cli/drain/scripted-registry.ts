@@ -2,13 +2,13 @@ import { InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
 import { NodeTarget } from '../../../src/cli/drain/node-target.ts';
 import { restart } from '../../../src/cli/drain/restart.ts';
 import type { DrainClient, DrainRequest } from '../../../src/cli/drain/target.ts';
-import { shortfallOf } from '../../../src/shared/model/drains/guard.ts';
 import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { HistoryPage, PastChange } from '../../../src/shared/model/history.ts';
-import { nodeNameOf } from '../../../src/shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
 import type { HealthReport, ServiceSummary } from '../../../src/shared/model/service.ts';
+import { shortfallOf } from '../../../src/shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import { nodeNameOf } from '../../../src/shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
 interface Start {

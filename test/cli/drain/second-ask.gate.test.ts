@@ -2,8 +2,8 @@
 
 import { beforeEach, expect, it, vi } from 'vitest';
 import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
-import type { Command } from '../../../src/shared/model/machine.ts';
-import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
+import { agentService } from '../../../src/shared/replicated/nodes/nodes.ts';
 import { instanceOf } from '../../../src/state/registry/catalog/packed-registration.ts';
 import { newRecord } from '../../../src/state/registry/catalog/views.ts';
 import { instancesOfService } from '../../../src/state/registry/drains/drains.ts';

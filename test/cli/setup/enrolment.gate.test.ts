@@ -6,7 +6,7 @@ import {
   clientAuthorities,
   issueClientPortCertificate,
 } from '../../../src/consensus/transport/tls/client-certificates.ts';
-import { leftOnPurpose } from '../../../src/shared/model/nodes/departure.ts';
+import { leftOnPurpose } from '../../../src/shared/replicated/nodes/departure.ts';
 import { TestHost } from '../../agent/services/test-host.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ask, type Secured, startSecured, temporaryDirectory } from '../../server/security/secured.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { commandErrorOf } from '../../../src/cli/terminal/exit-codes.ts';
 import { verdict } from '../../../src/client/calls/call-errors.ts';
 import { failureOf } from '../../../src/client/rest/requests.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 
 test('the error for a registration with an unknown outcome names its id', () => {
   const error = new RegistryError('outcome_unknown', 'Not confirmed.', { details: { instance_id: 'web-1' } });

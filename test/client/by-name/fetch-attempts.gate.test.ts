@@ -5,7 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { fetchByName } from '../../../src/client/index.ts';
 import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
-import { refusalHeader, refusalStatus, servedAsKey, serviceHeader } from '../../../src/shared/model/served-as.ts';
+import { refusalHeader, refusalStatus, serviceHeader } from '../../../src/shared/model/served-as.ts';
+import { servedAsKey } from '../../../src/shared/replicated/drains/served-mark.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { addressOf, billing, type Handler, listening, post, replaceFirst, reportingClient, textOf } from './billing.ts';
 

@@ -1,7 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
-import { servedAsKey, serviceHeader } from '../../../src/shared/model/served-as.ts';
+import { serviceHeader } from '../../../src/shared/model/served-as.ts';
+import { servedAsKey } from '../../../src/shared/replicated/drains/served-mark.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { billing, type Handler, listening, post, replaceFirst, textOf } from './billing.ts';
 

@@ -6,8 +6,8 @@ import { Members } from '../../../src/client/calls/members.ts';
 import { RegistryCalls } from '../../../src/client/calls/registry-calls.ts';
 import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
 import { restTransport } from '../../../src/client/rest/rest-member.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
 import type { CallOptions } from '../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 
 const cluster = {
   cluster_identity: 'same',

@@ -3,8 +3,9 @@
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
-import type { InstanceRecord, WatchEvent } from '../../../src/shared/model/records.ts';
-import type { InstanceFilter } from '../../../src/shared/model/service.ts';
+import type { WatchEvent } from '../../../src/shared/model/results.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, member, protocols, speak } from '../members.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { InstanceTable } from '../../../src/client/discovery/instance-table.ts';
 import { Rotation } from '../../../src/client/discovery/rotation.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 
 const instance = (id: string, facts: Partial<InstanceRecord> = {}) =>
   ({ name: 'billing', id, status: 'up', ...facts }) as InstanceRecord;

@@ -1,8 +1,9 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type Facilities, sleep, systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError, type ServiceView } from '../../../src/client/index.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
-import type { InstanceFilter, WatchQuery } from '../../../src/shared/model/service.ts';
+import type { WatchQuery } from '../../../src/shared/model/service.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak, type TestMember } from '../members.ts';

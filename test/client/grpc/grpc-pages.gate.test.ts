@@ -3,8 +3,8 @@ import { type Channel, maxResponseBytes } from '../../../src/client/grpc/channel
 import { grpcMember } from '../../../src/client/grpc/grpc-member.ts';
 import { recordBytes } from '../../../src/server/api/grpc/record-bytes.ts';
 import type { ListServicesRequest } from '../../../src/shared/grpc-messages/query-messages.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
 import { maxLimit } from '../../../src/shared/model/queries/query-parameters.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { FakeRegistry } from '../../server/api/fake-registry.ts';
 
 test('the gRPC client accepts a page of the largest changes, each with its record before and after', async () => {

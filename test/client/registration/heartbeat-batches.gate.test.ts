@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { HeartbeatSender } from '../../../src/client/registration/heartbeat-batches.ts';
-import type { HeartbeatsResult } from '../../../src/shared/model/records.ts';
+import type { HeartbeatsResult } from '../../../src/shared/model/results.ts';
 
 test('a heartbeat does not wait for a member that does not respond to an earlier one', async () => {
   const sent: (readonly unknown[])[] = [];

@@ -1,8 +1,9 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type KeptRegistration, RegistryError } from '../../../src/client/index.ts';
-import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/shared/model/records.ts';
+import type { DeregistrationResult } from '../../../src/shared/model/results.ts';
 import type { CallOptions } from '../../../src/shared/model/service.ts';
+import type { InstanceRecord, RegistrationResult } from '../../../src/shared/replicated/records.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';

@@ -5,8 +5,8 @@ import os from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { followAddress } from '../../../src/client/serve/moving.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { RegistrationBody } from '../../../src/shared/model/records.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../../src/shared/replicated/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 
 const [old, next] = ['198.51.100.2', '198.51.100.3'];

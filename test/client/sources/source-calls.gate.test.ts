@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ItemList, SourceChange } from '../../../src/shared/model/sources/sources.ts';
+import type { ItemList, SourceChange } from '../../../src/shared/replicated/sources/sources.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
 import { useIdleClock } from '../idle-clock.ts';
 import { programAt } from '../locks/lock-world.ts';

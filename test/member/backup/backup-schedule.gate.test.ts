@@ -10,7 +10,7 @@ import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-roo
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { membership } from '../../consensus/storage/samples.ts';
 import { captureOf } from '../../harness/machine-driver.ts';

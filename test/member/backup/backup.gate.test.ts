@@ -18,7 +18,7 @@ import {
 } from '../../../src/member/backup/backup-files.ts';
 import type { Member } from '../../../src/member/member.ts';
 import { problemTextOf } from '../../../src/shared/model/advice/findings.ts';
-import type { WatchEvent } from '../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../src/shared/model/results.ts';
 import { run } from '../../cli/command-line.ts';
 import { identity, membership } from '../../consensus/storage/samples.ts';
 import { waitFor } from '../../harness/wait-for.ts';

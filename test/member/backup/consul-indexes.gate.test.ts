@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import { afterEach, expect, test } from 'vitest';
 import { restoreInto } from '../../../src/member/backup/backup-files.ts';
-import type { ListingView } from '../../../src/shared/model/compat.ts';
+import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, type MemoryDisk } from '../memory-cluster.ts';
 

@@ -1,9 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { ChecksConfirmed, ConfirmChecks } from '../../../src/consensus/transport/transport.ts';
 import { CheckKeeper } from '../../../src/member/checks/check-keeper.ts';
-import type { Check, CheckBody, CheckStatus, ProbeResult } from '../../../src/shared/model/checks/checks.ts';
+import type { ProbeResult } from '../../../src/shared/model/checks/probe-results.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import { parseRegistration, sealed } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { Check, CheckBody, CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
+import { sealed } from '../../../src/shared/replicated/validation/validation.ts';
 import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { withOrigin } from '../../../src/member/checks/check-origin.ts';
 import { Probers } from '../../../src/member/checks/probers.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
 import { Prober } from '../../../src/shared/probes/prober.ts';
 import { testContext } from '../test-context.ts';
 

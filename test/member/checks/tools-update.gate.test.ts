@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { McpFindingsWriter } from '../../../src/member/checks/tools-update.ts';
 import type { McpFindings } from '../../../src/shared/model/checks/mcp-findings.ts';
 import { maxBytesWithTools } from '../../../src/shared/model/checks/mcp-tools.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import type { Metadata, Registration } from '../../../src/shared/model/records.ts';
-import { written } from '../../../src/shared/model/stored/logged-registration.ts';
-import { updated } from '../../../src/shared/model/validation/validation.ts';
+import { updated } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
+import { written } from '../../../src/shared/replicated/stored/logged-registration.ts';
 import { registration } from '../../harness/machine-driver.ts';
 
 const hourMs = 3_600_000;

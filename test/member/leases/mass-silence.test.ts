@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { nodeInstanceKey, toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
-import type { Registration } from '../../../src/shared/model/records.ts';
+import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import { nodeInstanceKey } from '../../../src/shared/replicated/consul/node-instance-key.ts';
+import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/state/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';

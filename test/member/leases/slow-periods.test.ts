@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SlowPeriods } from '../../../src/member/leases/slow-periods.ts';
-import type { SlowPeriod } from '../../../src/shared/model/machine.ts';
+import type { SlowPeriod } from '../../../src/shared/replicated/machine.ts';
 
 /** Each phase has a length in seconds, the speed of the lease clock, and the member that limits the clock. */
 function periodsOf(...phases: readonly (readonly [number, number, string?])[]): readonly SlowPeriod[] {

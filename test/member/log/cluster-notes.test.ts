@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
-import type { ClusterEvent } from '../../../src/shared/model/causes/cluster-events.ts';
 import type { HistoryQuery } from '../../../src/shared/model/history.ts';
-import type { AnyWatchEvent } from '../../../src/shared/model/records.ts';
+import type { AnyWatchEvent } from '../../../src/shared/model/results.ts';
 import type { ClusterWatchQuery } from '../../../src/shared/model/service.ts';
+import type { ClusterEvent } from '../../../src/shared/replicated/causes/cluster-events.ts';
 import { causesLevel } from '../../../src/state/registry/levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';

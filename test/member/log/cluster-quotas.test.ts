@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import type { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

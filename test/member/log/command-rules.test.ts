@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import type { KeyOperation } from '../../../src/shared/model/keys/keys.ts';
+import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import { type ClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { Candidates } from '../../state/registry/locks/candidates.ts';

@@ -3,7 +3,7 @@ import { HeartbeatBatches } from '../../../src/member/log/heartbeat-batches.ts';
 import { burstCommands, HeartbeatPace, manyLeases, periodMs } from '../../../src/member/log/heartbeat-pace.ts';
 import { maxSenders, SequentialSenders } from '../../../src/member/log/sequential-senders.ts';
 import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
-import type { HeartbeatsCommand } from '../../../src/shared/model/machine.ts';
+import type { HeartbeatsCommand } from '../../../src/shared/replicated/machine.ts';
 
 const commitMs = 3;
 

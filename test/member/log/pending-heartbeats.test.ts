@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { HeartbeatsCommand, RenewedLease } from '../../../src/shared/model/machine.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { HeartbeatsCommand, RenewedLease } from '../../../src/shared/replicated/machine.ts';
 import { decodeClientCommand, maxLeasesPerCommand } from '../../../src/state/registry/commands.ts';
 import { CallsWorld, firstRequestId } from './calls-world.ts';
 

@@ -5,8 +5,8 @@ import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.t
 import { Quotas } from '../../../src/member/log/quotas.ts';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { Command } from '../../../src/shared/model/machine.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { testContext, testReports } from '../test-context.ts';

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { nothing, Quotas, sizeOfRegistration } from '../../../src/member/log/quotas.ts';
-import type { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
+import type { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { testContext, testReports } from '../test-context.ts';
 

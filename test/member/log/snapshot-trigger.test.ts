@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { SnapshotTrigger } from '../../../src/member/log/snapshot-trigger.ts';
 import { systemRandom } from '../../../src/shared/base/runtime/system-facilities.ts';
-import type { ChangeType } from '../../../src/shared/model/records.ts';
+import type { ChangeType } from '../../../src/shared/replicated/records.ts';
 
 const small = { snapshotEveryEntries: 100, snapshotEveryBytes: 10_000 };
 const usual = { snapshotEveryEntries: 50_000, snapshotEveryBytes: 64 * 1024 ** 2 };

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { LocalRegistry } from '../../../src/member/service/local-registry.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { InstanceCommand } from '../../../src/shared/model/machine.ts';
+import { rightsText } from '../../../src/shared/model/access/token-service.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
-import { rightsText } from '../../../src/shared/model/tokens.ts';
-import { parseTokenRequest } from '../../../src/shared/model/validation/token-request.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { InstanceCommand } from '../../../src/shared/replicated/machine.ts';
+import { parseTokenRequest } from '../../../src/shared/replicated/validation/token-request.ts';
 import { latestLevel, levelOf } from '../../../src/state/registry/levels.ts';
 import { RegistryWorld } from '../registry-world.ts';
 

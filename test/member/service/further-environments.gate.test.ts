@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { Environment } from '../../../src/shared/model/records.ts';
-import { markOf, servedAs, servedAsKey } from '../../../src/shared/model/served-as.ts';
+import { servedAs } from '../../../src/shared/model/served-as.ts';
+import { markOf, servedAsKey } from '../../../src/shared/replicated/drains/served-mark.ts';
+import type { Environment } from '../../../src/shared/replicated/records.ts';
 import { call } from '../../harness/rest.ts';
 import { startMember } from '../../server/api/dns/dns-member.ts';
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import type { NodeMaintenanceOptions } from '../../../src/shared/model/drains/node-drains.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 import { withholdLog } from '../withhold-log.ts';

@@ -2,7 +2,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { queueLimits, various } from '../../../src/member/service/audit-queue.ts';
 import { gatherMs } from '../../../src/member/service/local-audit.ts';
-import type { AuditNote, AuditQuery } from '../../../src/shared/model/access/audit.ts';
+import type { AuditQuery } from '../../../src/shared/model/access/audit-service.ts';
+import type { AuditNote } from '../../../src/shared/replicated/access/audit.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

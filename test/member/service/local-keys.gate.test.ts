@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
-import { type KeyOperation, type KeysQuery, maxValueBytes } from '../../../src/shared/model/keys/keys.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
+import { type KeyOperation, type KeysQuery, maxValueBytes } from '../../../src/shared/replicated/keys/keys.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { quotaFindings } from '../../../src/member/status/quota-findings.ts';
-import type { SessionRequest } from '../../../src/shared/model/keys/sessions.ts';
-import { maxClaimsPerLock } from '../../../src/shared/model/locks/locks.ts';
+import type { SessionRequest } from '../../../src/shared/replicated/keys/sessions.ts';
+import { maxClaimsPerLock } from '../../../src/shared/replicated/locks/locks.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 

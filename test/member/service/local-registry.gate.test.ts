@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { History } from '../../../src/projections/history/history.ts';
 import { Verdicts } from '../../../src/projections/views/verdict/index.ts';
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { objectCache } from '../../../src/state/registry/catalog/object-cache.ts';
 import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/state/registry/founding-numbers.ts';

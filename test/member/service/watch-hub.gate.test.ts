@@ -4,9 +4,9 @@ import { WatchHub } from '../../../src/member/service/watch-hub.ts';
 import { History } from '../../../src/projections/history/history.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { Instance, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 
 let revision = 0;
 

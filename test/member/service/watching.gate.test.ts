@@ -12,10 +12,10 @@ import { History, type HistoryLimits } from '../../../src/projections/history/hi
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import type { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import type { Command } from '../../../src/shared/model/machine.ts';
-import type { WatchEvent } from '../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../src/shared/model/results.ts';
 import type { ServedOptions, WatchQuery } from '../../../src/shared/model/service.ts';
-import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { encodeCommand } from '../../../src/state/registry/commands.ts';
 import { isKept } from '../../garbage.ts';
 import { waitFor } from '../../harness/wait-for.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LoadMeter } from '../../../src/member/status/load-meter.ts';
-import type { CommandResult } from '../../../src/shared/model/machine.ts';
+import type { CommandResult } from '../../../src/shared/replicated/machine.ts';
 
 const done: CommandResult = { type: 'done' };
 const heartbeats = (count: number): CommandResult => ({ type: 'heartbeats', leases: Array(count).fill(null) });

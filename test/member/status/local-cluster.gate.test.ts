@@ -15,8 +15,8 @@ import { systemClock } from '../../../src/shared/base/runtime/system-facilities.
 import { adviceOf } from '../../../src/shared/model/advice/findings.ts';
 import { finding } from '../../../src/shared/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/shared/model/figures.ts';
-import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes } from '../../../src/shared/model/sources/sources.ts';
+import { sourcePutOf } from '../../../src/shared/model/sources/instance-puts.ts';
+import { defaultSourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { entry, hashOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ReplacementDetector } from '../../../src/member/status/replacement-detector.ts';
 import { parseService } from '../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../src/shared/consul/mapping.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { heapUsed } from '../../garbage.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';

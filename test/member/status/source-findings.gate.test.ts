@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { sourceFindings } from '../../../src/member/status/source-findings.ts';
 import { PrometheusMetrics } from '../../../src/server/api/metrics/metrics.ts';
-import { defaultSourceTimes, type SourceRecord } from '../../../src/shared/model/sources/sources.ts';
+import { defaultSourceTimes, type SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
 
 const region: SourceRecord = {
   ...{ name: 'us', kind: 'manifest', remote: true, distance: 100, holder: 'follower-1', ...defaultSourceTimes },

@@ -8,7 +8,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
   {
     problem: null,
     title: "A preview replaces staging's instance with the same id",
-    file: 'src/shared/model/environment-refusals.ts',
+    file: 'src/shared/replicated/environment-refusals.ts',
     search: '!isFurther(from) && !isFurther(to)',
     replacement: 'true',
     caughtBy: [{ test: ofState, named: 'a listed id' }],

@@ -20,7 +20,7 @@ export const regionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A default watch shows the copies from other regions',
-    file: 'src/shared/model/queries/filters.ts',
+    file: 'src/shared/replicated/queries/filters.ts',
     search: 'if (!isInDatacenter(registration, filter)) return false;',
     replacement: '',
     caughtBy: [simulator],

@@ -15,7 +15,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance that drains counts towards min_up, so two drains use the same spare instance',
-    file: 'src/shared/model/traffic.ts',
+    file: 'src/shared/replicated/conditions.ts',
     search: 'draining: { serves: false, countsTowardsMinimum: false',
     replacement: 'draining: { serves: false, countsTowardsMinimum: true',
     caughtBy: [
@@ -26,7 +26,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'After a restart of the registry, all presumed instances can be drained at once',
-    file: 'src/shared/model/drains/guard.ts',
+    file: 'src/shared/replicated/drains/guard.ts',
     search: "!standingOf(instance).hasFailed && health !== 'unchecked'",
     replacement: "health === 'up'",
     caughtBy: [{ simulatorSeeds: 10, world: 'drains' }],
@@ -261,10 +261,10 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The end of a registration is shared without what else stands in it',
-    file: 'src/shared/model/stored/metadata-interner.ts',
+    file: 'src/shared/replicated/stored/metadata-interner.ts',
     search: 'Object.keys(others).length > 0',
     replacement: '!others',
-    caughtBy: [{ test: 'test/shared/model/stored/metadata-interner.gate.test.ts' }],
+    caughtBy: [{ test: 'test/shared/replicated/stored/metadata-interner.gate.test.ts' }],
   },
   {
     problem: null,

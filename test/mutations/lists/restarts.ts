@@ -9,15 +9,15 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The guard of a drain counts the instances of other environments',
-    file: 'src/shared/model/drains/guard.ts',
+    file: 'src/shared/replicated/drains/guard.ts',
     search: 'instances.filter((each) => isLocalIn(each, environment))',
     replacement: 'instances.filter(isLocal)',
-    caughtBy: [{ test: 'test/shared/model/drains/guard.gate.test.ts' }],
+    caughtBy: [{ test: 'test/shared/replicated/drains/guard.gate.test.ts' }],
   },
   {
     problem: null,
     title: 'Peers behind a load balancer are taken for dead ids',
-    file: 'src/shared/model/drains/servers.ts',
+    file: 'src/shared/replicated/drains/servers.ts',
     search: 'life.fromMs <= untilMs || ',
     replacement: '',
     caughtBy: [{ test: 'test/state/registry/drains/servers.gate.test.ts' }],
@@ -25,7 +25,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Workers that have started together are taken for dead ids',
-    file: 'src/shared/model/drains/servers.ts',
+    file: 'src/shared/replicated/drains/servers.ts',
     search: 'life !== successor && life.hasSentHeartbeat',
     replacement: 'life !== successor',
     caughtBy: [{ test: 'test/state/registry/drains/servers.gate.test.ts' }],
@@ -81,7 +81,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A short failure lets a new restart pass as a repair',
-    file: 'src/shared/model/drains/short-failures.ts',
+    file: 'src/shared/replicated/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs >= 0',
     caughtBy: [{ test: 'test/state/registry/drains/turns.gate.test.ts' }],
@@ -89,7 +89,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all failed cannot be repaired',
-    file: 'src/shared/model/drains/short-failures.ts',
+    file: 'src/shared/replicated/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs < 0',
     caughtBy: story('repair'),

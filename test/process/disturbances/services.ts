@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { InstanceRecord, RegistrationBody } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord, RegistrationBody } from '../../../src/shared/replicated/records.ts';
 import { findPythonWith } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';

@@ -13,7 +13,7 @@ import { createServer } from 'node:http';
 import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
-import type { Rights } from '../../../src/shared/model/tokens.ts';
+import type { Rights } from '../../../src/shared/replicated/access/tokens.ts';
 import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';

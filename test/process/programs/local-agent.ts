@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
-import type { Rights } from '../../../src/shared/model/tokens.ts';
+import type { Rights } from '../../../src/shared/replicated/access/tokens.ts';
+import { agentService } from '../../../src/shared/replicated/nodes/nodes.ts';
 import { fastProgram, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { type Registry, until } from './greeter.ts';

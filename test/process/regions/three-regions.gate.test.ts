@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { startPython } from '../../harness/python.ts';
 import { Following, linkWithRoundTrip, restPortsOf } from '../../harness/region-following.ts';
 import { call } from '../../harness/rest.ts';

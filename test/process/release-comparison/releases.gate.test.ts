@@ -6,7 +6,7 @@
  */
 
 import { describe, expect, test } from 'vitest';
-import { isFurther } from '../../../src/shared/model/environment-names.ts';
+import { isFurther } from '../../../src/shared/replicated/environment-names.ts';
 import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';

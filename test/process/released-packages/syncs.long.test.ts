@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { type EndpointSlice, labels } from '../../../src/sync/kubernetes/objects.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
 import { describingChanges } from '../../../src/projections/history/past-changes.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import { completeChecks } from '../../../src/shared/model/checks/check-schemas.ts';
-import type { CheckBody, CheckStatus } from '../../../src/shared/model/checks/checks.ts';
-import type { Command, RegistryEvent, SetMaintenanceCommand } from '../../../src/shared/model/machine.ts';
-import type { Registration } from '../../../src/shared/model/records.ts';
-import { conditionOf } from '../../../src/shared/model/traffic.ts';
+import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
+import type { CheckBody, CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
+import { conditionOf } from '../../../src/shared/replicated/conditions.ts';
+import type { Command, RegistryEvent, SetMaintenanceCommand } from '../../../src/shared/replicated/machine.ts';
+import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { causesLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver, registration, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 

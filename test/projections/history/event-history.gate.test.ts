@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { EventHistory } from '../../../src/projections/history/event-history.ts';
-import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { registration } from '../../harness/machine-driver.ts';
 
 const event = (revision: number, service = 'web') => {

@@ -4,7 +4,7 @@ import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { watchResponseBytes } from '../../../src/server/api/grpc/change-bytes.ts';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { toWatchResponse } from '../../../src/shared/grpc-messages/watch-messages.ts';
-import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { blocksLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 

@@ -3,7 +3,7 @@ import { EventHistory } from '../../../src/projections/history/event-history.ts'
 import { PastChanges, type ReadPage } from '../../../src/projections/history/past-changes.ts';
 import { inOneGo, type Sliced } from '../../../src/shared/base/slices.ts';
 import type { HistoryQuery, PastChange } from '../../../src/shared/model/history.ts';
-import type { ApplyOutcome } from '../../../src/shared/model/machine.ts';
+import type { ApplyOutcome } from '../../../src/shared/replicated/machine.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { slicesOfSlow } from '../../shared/base/pauses.ts';
 

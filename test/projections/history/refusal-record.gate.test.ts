@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { RefusalRecord } from '../../../src/projections/history/refusal-record.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { registration } from '../../harness/machine-driver.ts';
 
 const instance = {

@@ -10,9 +10,9 @@ import { eventsPerSection, TopicIndex } from '../../../src/projections/history/t
 import { concerns } from '../../../src/projections/history/watching.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
-import type { Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
-import type { InstanceFilter } from '../../../src/shared/model/service.ts';
+import type { Instance, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';

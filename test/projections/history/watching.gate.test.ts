@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { concerns, toChangeEvent, topicsFor, topicsOf } from '../../../src/projections/history/watching.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import type { Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
-import type { ChangeType, Metadata, Status } from '../../../src/shared/model/records.ts';
-import type { InstanceFilter } from '../../../src/shared/model/service.ts';
-import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { Instance, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { ChangeType, Metadata, Status } from '../../../src/shared/replicated/records.ts';
 
 function instance(metadata: Metadata = {}, status: Status = 'up', leaseId = 1): Instance {
   const body = { name: 'web', id: 'web-1', version: '1.0.0', interfaces: { CLI: 'web' }, metadata };

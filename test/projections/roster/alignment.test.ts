@@ -1,6 +1,6 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { lostLine } from '../../../src/projections/roster/stored-rosters.ts';
-import type { AlignRostersCommand } from '../../../src/shared/model/machine.ts';
+import type { AlignRostersCommand } from '../../../src/shared/replicated/machine.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { captureOf, stateOf } from '../../harness/machine-driver.ts';
 import { Stage } from './stage.ts';

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { maxDepartedBytes } from '../../../src/projections/roster/footprint.ts';
 import { Roster } from '../../../src/projections/roster/roster.ts';
 import { slice } from '../../../src/shared/base/slices.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { heapUsed } from '../../garbage.ts';
 import { entry, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
 import { countText } from '../../../src/shared/model/verdict.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { captureOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
 

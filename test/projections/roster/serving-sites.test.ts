@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { shortSite } from '../../../src/projections/roster/footprint.ts';
 import type { Occupant } from '../../../src/projections/roster/places.ts';
 import { ServingSites } from '../../../src/projections/roster/serving-sites.ts';
-import { siteOfHeader } from '../../../src/shared/model/drains/addresses.ts';
+import { siteOfHeader } from '../../../src/shared/replicated/drains/addresses.ts';
 import { PackedRegistration } from '../../../src/state/registry/catalog/packed-registration.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 

@@ -9,10 +9,10 @@ import { decodeIndexRow, encodeIndexRow, IndexSearch } from '../../../src/projec
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { HistoryQuery } from '../../../src/shared/model/history.ts';
-import type { RegistryEvent } from '../../../src/shared/model/machine.ts';
-import type { ChangeSourceCommand } from '../../../src/shared/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes } from '../../../src/shared/model/sources/sources.ts';
+import { sourcePutOf } from '../../../src/shared/model/sources/instance-puts.ts';
+import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import type { ChangeSourceCommand } from '../../../src/shared/replicated/sources/source-commands.ts';
+import { defaultSourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';
 

@@ -5,7 +5,7 @@ import { Verdicts } from '../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { unservedText } from '../../../src/shared/model/advice/unserved.ts';
 import type { Overview } from '../../../src/shared/model/overview.ts';
-import type { Registration } from '../../../src/shared/model/records.ts';
+import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { checksLevel, locksLevel } from '../../../src/state/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { RecordedMachine } from '../../state/registry/recorded-machine.ts';

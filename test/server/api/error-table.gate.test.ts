@@ -1,8 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
 import { statusOf } from '../../../src/server/api/error-table.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
 import { sourceError } from '../../../src/shared/model/sources/source-errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 
 test('gRPC distinguishes a missing object from a method that the process does not serve', () => {
   const missing = sourceError('us', { type: 'source-refused', cause: 'missing' });

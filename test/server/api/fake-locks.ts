@@ -4,8 +4,9 @@ import {
   parseClaimWait,
   parseRevocation,
 } from '../../../src/shared/model/locks/lock-requests.ts';
-import type { ClaimRecord, LockKey, LockService } from '../../../src/shared/model/locks/locks.ts';
+import type { LockService } from '../../../src/shared/model/locks/lock-service.ts';
 import type { CallOptions } from '../../../src/shared/model/service.ts';
+import type { ClaimRecord, LockKey } from '../../../src/shared/replicated/locks/locks.ts';
 import type { FakeRegistry } from './fake-registry.ts';
 
 /**

@@ -7,43 +7,28 @@ import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { Explanation, WhyQuery } from '../../../src/shared/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../../src/shared/model/dependencies.ts';
 import type { NodeMaintenanceResult } from '../../../src/shared/model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../../src/shared/model/drains/node-request.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { ExpectationResult } from '../../../src/shared/model/expectation.ts';
 import { byFigure, type FigureHistory } from '../../../src/shared/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../../src/shared/model/history.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import { defaultWeight, HealthyFirst, shownOf } from '../../../src/shared/model/maintenance.ts';
 import type { Overview, SearchQuery, WatcherRecord } from '../../../src/shared/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../../src/shared/model/queries/cursor.ts';
-import { matchesAs, statusFor } from '../../../src/shared/model/queries/filters.ts';
 import type { StreamedEvent } from '../../../src/shared/model/queries/grouped-watch.ts';
 import type {
-  ChangeType,
   DeregistrationResult,
   HeartbeatFailure,
   HeartbeatResult,
   HeartbeatsResult,
-  HeartbeatTarget,
-  InstanceRecord,
   MaintenanceResult,
-  Registration,
-  RegistrationBody,
-  RegistrationResult,
   ResignationResult,
-  Status,
   WatchEvent,
-} from '../../../src/shared/model/records.ts';
+} from '../../../src/shared/model/results.ts';
 import type {
   CallOptions,
   CapabilityQuery,
   CatalogPage,
-  CatalogQuery,
   ClusterService,
   ClusterStatus,
   HealthReport,
-  InstanceFilter,
   InstancePage,
   ListQuery,
   ReadResponse,
@@ -54,17 +39,35 @@ import type {
   WatchQuery,
 } from '../../../src/shared/model/service.ts';
 import { parseCallReport } from '../../../src/shared/model/validation/call-report-request.ts';
-import { parseExpectation } from '../../../src/shared/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
-  parseHeartbeatTarget,
   parseHeartbeatTargets,
-  parseMaintenance,
   parseRegistration,
-  parseResignation,
   parseUpdate,
   updated,
-} from '../../../src/shared/model/validation/validation.ts';
+} from '../../../src/shared/model/validation/instance-requests.ts';
+import { parseNodeMaintenance } from '../../../src/shared/replicated/drains/node-request.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { ExpectationResult } from '../../../src/shared/replicated/expectation.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import { defaultWeight, HealthyFirst, shownOf } from '../../../src/shared/replicated/maintenance.ts';
+import type { CatalogQuery, InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import { matchesAs, statusFor } from '../../../src/shared/replicated/queries/filters.ts';
+import type {
+  ChangeType,
+  HeartbeatTarget,
+  InstanceRecord,
+  Registration,
+  RegistrationBody,
+  RegistrationResult,
+  Status,
+} from '../../../src/shared/replicated/records.ts';
+import { parseExpectation } from '../../../src/shared/replicated/validation/expectation-request.ts';
+import {
+  parseHeartbeatTarget,
+  parseMaintenance,
+  parseResignation,
+} from '../../../src/shared/replicated/validation/validation.ts';
 import { Catalog } from '../../../src/state/registry/catalog/catalog.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { graphOf, meetsConditions, summariesOf } from '../../state/registry/graph-of.ts';

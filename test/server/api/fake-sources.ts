@@ -1,10 +1,11 @@
 import type { CallOptions } from '../../../src/shared/model/service.ts';
-import { defaultSourceTimes, type SourceService } from '../../../src/shared/model/sources/sources.ts';
+import type { SourceService } from '../../../src/shared/model/sources/source-service.ts';
 import {
   parseOpenSource,
   parseSourceChange,
   parseSourceKey,
 } from '../../../src/shared/model/validation/source-requests.ts';
+import { defaultSourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import type { FakeRegistry } from './fake-registry.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { WatchEvent } from '../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../src/shared/model/results.ts';
 import { bearer, type MemberApis, startMemberApis } from './access/member-apis.ts';
 import { definitionOf, metadataOf } from './grpc/grpc-calls.ts';
 import { send } from './http.ts';

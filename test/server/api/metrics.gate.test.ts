@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { PrometheusMetrics } from '../../../src/server/api/metrics/metrics.ts';
 import { SuccessWindow } from '../../../src/server/api/metrics/success-window.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { FakeRegistry } from './fake-registry.ts';
 
 interface Sample {

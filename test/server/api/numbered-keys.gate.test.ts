@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseInstanceFilter } from '../../../src/shared/model/queries/queries.ts';
-import { parseRegistration, parseUpdate, updated } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration, parseUpdate, updated } from '../../../src/shared/model/validation/instance-requests.ts';
 import { heapUsed } from '../../garbage.ts';
 import { startInside } from './servers.ts';
 

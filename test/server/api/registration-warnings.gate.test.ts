@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { clientOf } from '../../../src/server/api/admission/client-address.ts';
 import { warningsFor, warningsForUpdate } from '../../../src/server/api/registration-warnings.ts';
-import type { Metadata } from '../../../src/shared/model/records.ts';
+import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { mistakenAddresses, usableAddresses } from './address-cases.ts';
 
 const remote = '10.0.0.7';

@@ -3,16 +3,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { MemoryFiles } from '../../../src/consensus/storage/memory-files.ts';
-import type { CheckStatus } from '../../../src/shared/model/checks/checks.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
-import {
-  conditionOfRecord,
-  never,
-  type TrafficInterface,
-  type TrafficState,
-  traffic,
-  trafficInterfaces,
-} from '../../../src/shared/model/traffic.ts';
+import { never, type TrafficInterface, traffic, trafficInterfaces } from '../../../src/shared/model/traffic.ts';
+import type { CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
+import { conditionOfRecord, type TrafficState } from '../../../src/shared/replicated/conditions.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { copyOf, type RegionCopy } from '../../../src/sync/regions/copies.ts';
 import { runPython } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';

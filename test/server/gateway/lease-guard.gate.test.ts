@@ -4,8 +4,8 @@ import { ManifestClient } from '../../../src/client/index.ts';
 import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
 import { Backlog } from '../../../src/shared/base/runtime/backlog.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 

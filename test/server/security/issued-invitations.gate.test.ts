@@ -5,8 +5,8 @@ import { Invitations, redeem } from '../../../src/consensus/transport/tls/invita
 import { peerTls } from '../../../src/consensus/transport/tls/peer-tls.ts';
 import type { Identity } from '../../../src/server/api/access/identity.ts';
 import { IssuedInvitations } from '../../../src/server/security/issued-invitations.ts';
-import type { AuditNote } from '../../../src/shared/model/access/audit.ts';
-import type { StoredToken } from '../../../src/shared/model/tokens.ts';
+import type { AuditNote } from '../../../src/shared/replicated/access/audit.ts';
+import type { StoredToken } from '../../../src/shared/replicated/access/tokens.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 
 const admin: Identity = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null };

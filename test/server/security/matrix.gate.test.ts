@@ -15,7 +15,7 @@ import { operations } from '../../../src/server/api/operations.ts';
 import type { ApiEndpoint } from '../../../src/server/api/rest/contract/endpoint.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
-import { agentService } from '../../../src/shared/model/nodes/nodes.ts';
+import { agentService } from '../../../src/shared/replicated/nodes/nodes.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { claimId, endpoints, messageFor, methods, pathOf } from '../api/all-operations.ts';

@@ -3,9 +3,10 @@ import { parseCheck, parseCheckUpdate, parseService } from '../../../src/shared/
 import { healthEntries, probeOf, registrationOf } from '../../../src/shared/consul/imported.ts';
 import { toDefinition, toRegistration } from '../../../src/shared/consul/mapping.ts';
 import { nativeName } from '../../../src/shared/model/consul/native-names.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import { defaultTtlPolicy, maxTtlSeconds } from '../../../src/shared/model/lease-times.ts';
-import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import { maxTtlSeconds } from '../../../src/shared/replicated/records.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 
 const parse = (body: unknown) => parseService(body, '10.0.0.7', '10.0.0.7');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseFilter, type Shape } from '../../../src/shared/consul/filter.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 
 const shape: Shape = {

@@ -3,9 +3,9 @@
 import { expect, test } from 'vitest';
 import { parseCheck } from '../../../src/shared/consul/definitions.ts';
 import { probeOf } from '../../../src/shared/consul/imported.ts';
-import { completeChecks } from '../../../src/shared/model/checks/check-schemas.ts';
-import { endpointOf } from '../../../src/shared/model/endpoints.ts';
 import { TargetRule } from '../../../src/shared/probes/target-rule.ts';
+import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
+import { endpointOf } from '../../../src/shared/replicated/endpoints.ts';
 
 function storedTargetOf(HTTP: string): string {
   const { check } = parseCheck({ Name: 'a', ServiceID: 'web', HTTP, Interval: '1s' }).definition;

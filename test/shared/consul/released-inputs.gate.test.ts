@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import * as definitions from '../../../src/shared/consul/definitions.ts';
 import * as filters from '../../../src/shared/consul/filter.ts';
-import * as schemas from '../../../src/shared/model/checks/check-schemas.ts';
+import * as schemas from '../../../src/shared/replicated/checks/check-schemas.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { checkOut, commitOfLevelFourteen } from '../../harness/released-programs.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';

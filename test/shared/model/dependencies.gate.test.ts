@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { type DependencyGraph, findingRelated, related } from '../../../src/shared/model/dependencies.ts';
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
-import type { Status } from '../../../src/shared/model/records.ts';
+import type { Status } from '../../../src/shared/replicated/records.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { graphOf as graphOfInstances, nodesOf } from '../../state/registry/graph-of.ts';
 import { pauseEvery } from '../base/pauses.ts';

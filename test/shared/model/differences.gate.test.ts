@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { CheckRecord } from '../../../src/shared/model/checks/checks.ts';
 import { commonDifferences, differences } from '../../../src/shared/model/differences.ts';
 import type { PastChange } from '../../../src/shared/model/history.ts';
-import type { WatchedRecord } from '../../../src/shared/model/records.ts';
+import type { WatchedRecord } from '../../../src/shared/model/results.ts';
+import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
 
 const record: WatchedRecord = {
   name: 'billing',

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { rightsText } from '../../../src/shared/model/access/token-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../src/shared/model/keys/key-rights.ts';
-import { rightsText } from '../../../src/shared/model/tokens.ts';
-import { parseTokenRequest } from '../../../src/shared/model/validation/token-request.ts';
+import { parseTokenRequest } from '../../../src/shared/replicated/validation/token-request.ts';
 
 test.each([
   [{ write: ['*'], backup: true }, 'app/a', false, false],

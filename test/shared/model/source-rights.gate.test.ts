@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { mayHoldSource, rightsText } from '../../../src/shared/model/tokens.ts';
-import { parseTokenRequest } from '../../../src/shared/model/validation/token-request.ts';
+import { mayHoldSource, rightsText } from '../../../src/shared/model/access/token-service.ts';
+import { parseTokenRequest } from '../../../src/shared/replicated/validation/token-request.ts';
 
 test.each([
   [{ sources: ['prod-a'] }, 'prod-a', true],

@@ -3,8 +3,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { text } from 'node:stream/consumers';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Check } from '../../../src/shared/model/checks/checks.ts';
 import { Prober } from '../../../src/shared/probes/prober.ts';
+import type { Check } from '../../../src/shared/replicated/checks/checks.ts';
 import { freePorts } from '../../harness/cluster.ts';
 
 type Listener = (request: IncomingMessage, response: ServerResponse, body: string) => unknown;

@@ -16,8 +16,8 @@ import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { HealthImplementation } from 'grpc-health-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { issueClientPortCertificate } from '../../../src/consensus/transport/tls/client-certificates.ts';
-import type { Check } from '../../../src/shared/model/checks/checks.ts';
 import { Prober } from '../../../src/shared/probes/prober.ts';
+import type { Check } from '../../../src/shared/replicated/checks/checks.ts';
 import { freePorts } from '../../harness/cluster.ts';
 
 const local = { address: '127.0.0.1', isLocal: true };

@@ -3,9 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type ProbedType, silenceCodeOf, type silenceOutputs } from '../../../src/shared/model/checks/checks.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import { silenceCodeOf } from '../../../src/shared/model/checks/probe-results.ts';
 import { Prober } from '../../../src/shared/probes/prober.ts';
+import type { ProbedType, silenceOutputs } from '../../../src/shared/replicated/checks/checks.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 
 type Step = Partial<Record<'state' | 'shows', readonly Partial<InstanceRecord>[]>>;
 

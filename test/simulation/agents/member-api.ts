@@ -6,11 +6,11 @@ import type { Permissions, Services } from '../../../src/server/api/operation-co
 import { ConsulAgent } from '../../../src/server/api/operations/consul-agent.ts';
 import { dnsQueryPath } from '../../../src/shared/listeners/agent-protocol.ts';
 import { encodeResponse, type Query, readQuery } from '../../../src/shared/listeners/dns-packets.ts';
-import type { ListingScope, ListingView } from '../../../src/shared/model/compat.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import type { ListingScope, ListingView } from '../../../src/shared/model/consul/compat-service.ts';
 import { hostedParameter, hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { parseHostedInstance } from '../../../src/shared/model/nodes/hosted-request.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 
 export interface ApiResponse {
   readonly status: number;

@@ -4,7 +4,7 @@ import { type AttemptListener, Balancer } from '../../../src/client/by-name/bala
 import { BalancedCall } from '../../../src/client/by-name/call.ts';
 import type { Outcome } from '../../../src/client/by-name/outcomes.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
 import type { Service } from './day.ts';

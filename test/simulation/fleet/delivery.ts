@@ -1,8 +1,8 @@
 /** Turns the truth into the outcome of an attempt, as the network and the servers of the fleet do. */
 
 import type { Outcome } from '../../../src/client/by-name/outcomes.ts';
-import type { Environment } from '../../../src/shared/model/records.ts';
 import { servedAs } from '../../../src/shared/model/served-as.ts';
+import type { Environment } from '../../../src/shared/replicated/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { type HiddenFault, refusals, type Truth } from './truth.ts';
 

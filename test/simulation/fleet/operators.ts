@@ -4,7 +4,7 @@ import { restart } from '../../../src/cli/drain/restart.ts';
 import { hasCode, type RestartTarget } from '../../../src/cli/drain/target.ts';
 import { CommandEnded, CommandError } from '../../../src/cli/terminal/exit-codes.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
-import { type Endpoint, endpointText } from '../../../src/shared/model/endpoints.ts';
+import { type Endpoint, endpointText } from '../../../src/shared/replicated/endpoints.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';

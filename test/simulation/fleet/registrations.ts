@@ -3,8 +3,9 @@
 import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
-import type { RegistrationBody } from '../../../src/shared/model/records.ts';
-import { servedAs, servedAsKey } from '../../../src/shared/model/served-as.ts';
+import { servedAs } from '../../../src/shared/model/served-as.ts';
+import { servedAsKey } from '../../../src/shared/replicated/drains/served-mark.ts';
+import type { RegistrationBody } from '../../../src/shared/replicated/records.ts';
 import { checkPace, ttl } from './bounds.ts';
 import type { Day, Service } from './day.ts';
 import type { Place, Program } from './truth.ts';

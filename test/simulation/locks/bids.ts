@@ -1,5 +1,5 @@
 /** A bid is one attempt to get a lock. This file gives the three kinds of locks one interface. */
-import type { ClaimRecord } from '../../../src/shared/model/locks/locks.ts';
+import type { ClaimRecord } from '../../../src/shared/replicated/locks/locks.ts';
 import { type Failure, isFailure, type LockCalls, type Reply } from './surroundings.ts';
 
 export interface Standing {

@@ -1,5 +1,5 @@
-import type { ClaimRecord } from '../../../src/shared/model/locks/locks.ts';
-import { claimTtl } from '../../../src/shared/model/locks/locks.ts';
+import type { ClaimRecord } from '../../../src/shared/replicated/locks/locks.ts';
+import { claimTtl } from '../../../src/shared/replicated/locks/locks.ts';
 import { checkHistory } from '../../linearizability/checker.ts';
 import type { Model } from '../../linearizability/model.ts';
 import { type LockInput, type LockOutput, locksModel } from '../../linearizability/models/locks.ts';

@@ -1,6 +1,6 @@
 import type { Member } from '../../../src/member/member.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { KeyOperation } from '../../../src/shared/model/keys/keys.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { Host } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';
 import type { SimulatedWorld } from '../world.ts';

@@ -1,5 +1,5 @@
 /** The clients in this folder run in the simulator and in the chaos run. This file has what both must provide. */
-import type { ClaimRecord } from '../../../src/shared/model/locks/locks.ts';
+import type { ClaimRecord } from '../../../src/shared/replicated/locks/locks.ts';
 import type { SimulatedRandom } from '../random.ts';
 
 /** A request that is `rejected` has certainly had no effect. One that is `unknown` may take effect at any later time. */

@@ -1,6 +1,6 @@
-import type { Command, Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
-import { defaultWeight } from '../../../src/shared/model/maintenance.ts';
-import type { InstanceKey } from '../../../src/shared/model/service.ts';
+import type { Command, Instance, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import { defaultWeight } from '../../../src/shared/replicated/maintenance.ts';
+import type { InstanceKey } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import type { SimulatedWorld } from '../world.ts';
 import type { Region } from './region.ts';
 import { uncopiedService } from './services.ts';

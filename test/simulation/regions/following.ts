@@ -1,5 +1,5 @@
-import type { AnyWatchEvent } from '../../../src/shared/model/records.ts';
-import type { SourceRecord } from '../../../src/shared/model/sources/sources.ts';
+import type { AnyWatchEvent } from '../../../src/shared/model/results.ts';
+import type { SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
 import type { SimulatedRandom } from '../random.ts';
 import type { SimulatedWorld } from '../world.ts';
 import { CopyChecks } from './copy-checks.ts';

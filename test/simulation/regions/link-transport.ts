@@ -1,8 +1,8 @@
 import type { ClientTransport, RemoteMember } from '../../../src/client/calls/member.ts';
 import type { Member as RunningMember } from '../../../src/member/member.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { AnyWatchEvent } from '../../../src/shared/model/records.ts';
+import type { AnyWatchEvent } from '../../../src/shared/model/results.ts';
 import type { CallOptions, ClusterWatchQuery, MemberStatus, WatchOptions } from '../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import type { Host } from '../hosts.ts';
 import { never, type SimulatedProcess } from '../process.ts';
 import { memberOver } from '../simulated-transport.ts';

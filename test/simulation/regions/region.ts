@@ -1,7 +1,7 @@
 import { numbersOfRestore } from '../../../src/member/backup/backup-files.ts';
 import { emptyState, type ProjectedState, restoringState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { Command, RegistryEvent } from '../../../src/shared/model/machine.ts';
+import type { Command, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../../src/state/registry/commands.ts';
 import { Disturbances } from '../disturbances.ts';
 import { captureIn, type Host, Hosts } from '../hosts.ts';

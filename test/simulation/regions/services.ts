@@ -1,5 +1,5 @@
 import type { Member } from '../../../src/member/member.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';
 import type { SimulatedWorld } from '../world.ts';

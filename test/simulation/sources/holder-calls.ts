@@ -1,5 +1,5 @@
 import type { Member } from '../../../src/member/member.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import type { HolderCalls } from '../../../src/sync/holder/source-holder.ts';
 import type { Host } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';

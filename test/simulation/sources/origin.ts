@@ -1,4 +1,4 @@
-import type { SourceInstance, SourceTimes } from '../../../src/shared/model/sources/sources.ts';
+import type { SourceInstance, SourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import type { SimulatedRandom } from '../random.ts';
 
 export const sourceName = 'prod';

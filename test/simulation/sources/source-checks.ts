@@ -1,8 +1,8 @@
 import type { Entry } from '../../../src/consensus/raft/types.ts';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
-import type { Command, CommandResult, Instance, RegistryEvent } from '../../../src/shared/model/machine.ts';
-import { isRenewal } from '../../../src/shared/model/sources/source-commands.ts';
-import type { SourceRecord, SourceTimes } from '../../../src/shared/model/sources/sources.ts';
+import type { Command, CommandResult, Instance, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
+import { isRenewal } from '../../../src/shared/replicated/sources/source-commands.ts';
+import type { SourceRecord, SourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import { decodeCommand } from '../../../src/state/registry/commands.ts';
 import { checkTraffic } from '../traffic-checks.ts';
 import type { SimulatedWorld } from '../world.ts';

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import type { StoredMaintenance } from '../../../src/shared/model/maintenance.ts';
-import type { Registration } from '../../../src/shared/model/records.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import type { StoredMaintenance } from '../../../src/shared/replicated/maintenance.ts';
+import type { Registration } from '../../../src/shared/replicated/records.ts';
 import {
   memoryOf,
   registrationFromJson,
   registrationToJson,
   withText,
   written,
-} from '../../../src/shared/model/stored/logged-registration.ts';
+} from '../../../src/shared/replicated/stored/logged-registration.ts';
 import { BlockDecoder, BlockEncoder } from '../../../src/state/instance-encoding/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../../src/state/instance-encoding/instance-lines.ts';
 import { blocksLevel } from '../../../src/state/registry/levels.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AuditReport } from '../../../src/shared/model/access/audit.ts';
+import type { AuditReport } from '../../../src/shared/replicated/access/audit.ts';
 import { AuditJournal, auditLimits, combinedForMs } from '../../../src/state/registry/journal/audit-journal.ts';
 
 function reportAt(atMs: number, more: Partial<AuditReport> = {}): AuditReport {

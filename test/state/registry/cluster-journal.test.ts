@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { OpenTermCommand } from '../../../src/shared/model/machine.ts';
+import type { OpenTermCommand } from '../../../src/shared/replicated/machine.ts';
 import { clusterJournalLimits } from '../../../src/state/registry/journal/cluster-journal.ts';
 import { causesLevel } from '../../../src/state/registry/levels.ts';
 import { bytesOf, captureOf, MachineDriver } from '../../harness/machine-driver.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../../src/consensus/log-encoding/load-proto.ts';
 import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
-import { checkStatuses } from '../../../src/shared/model/checks/checks.ts';
-import type { Command } from '../../../src/shared/model/machine.ts';
+import { checkStatuses } from '../../../src/shared/replicated/checks/checks.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
 import {
   decodeClientCommand,
   decodeCommand,

@@ -2,9 +2,10 @@ import semver from 'semver';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { DependencyGraph, ServiceNode } from '../../../src/shared/model/dependencies.ts';
 import { GraphMaker } from '../../../src/shared/model/dependency-graph.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import type { Registration, Status } from '../../../src/shared/model/records.ts';
-import type { CatalogConditions, ServiceSummary } from '../../../src/shared/model/service.ts';
+import type { ServiceSummary } from '../../../src/shared/model/service.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import type { CatalogConditions } from '../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { Registration, Status } from '../../../src/shared/replicated/records.ts';
 
 type Listed = Pick<Instance, 'registration' | 'status' | 'maintenance'>;
 

@@ -1,6 +1,6 @@
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import type { InstanceFilter } from '../../../src/shared/model/service.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import type { ReadonlyCatalog } from '../../../src/state/registry/catalog/catalog.ts';
 import { registration } from '../../harness/machine-driver.ts';
 

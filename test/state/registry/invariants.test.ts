@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { backUpDirectory } from '../../../src/member/backup/backup-files.ts';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { KeyStore } from '../../../src/state/registry/keys/key-store.ts';
 import { ClaimTable } from '../../../src/state/registry/locks/claim-table.ts';
 import { Elections } from '../../../src/state/registry/locks/elections.ts';

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
-import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '../../../src/shared/model/keys/keys.ts';
-import type { KeyAmount } from '../../../src/shared/model/keys/transactions.ts';
+import { defaultMaxKeys } from '../../../src/shared/model/keys/key-service.ts';
+import { type KeyOperation, maxKeyBytes, maxValueBytes } from '../../../src/shared/replicated/keys/keys.ts';
+import type { KeyAmount } from '../../../src/shared/replicated/keys/transactions.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { maxDeletions } from '../../../src/state/registry/keys/deletions.ts';
 import { CaptureDecoder } from '../../../src/state/registry/snapshot.ts';

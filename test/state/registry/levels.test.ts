@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
-import type { Command } from '../../../src/shared/model/machine.ts';
-import { fields, levelOfCheckField } from '../../../src/shared/model/stored/fields.ts';
-import { parseRegistration } from '../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
+import { fields, levelOfCheckField } from '../../../src/shared/replicated/stored/fields.ts';
 import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
 import { latestLevel, levelOf } from '../../../src/state/registry/levels.ts';
 import { optionalSamples, plainSample } from '../../fields/samples.ts';

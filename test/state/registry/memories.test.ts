@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { memoryBudget } from '../../../src/shared/base/runtime/memory-budget.ts';
-import { maxReasonCharacters } from '../../../src/shared/model/causes/reasons.ts';
-import type { Tombstone } from '../../../src/shared/model/machine.ts';
-import { maxIdCharacters, maxNameCharacters } from '../../../src/shared/model/validation/registration-schemas.ts';
+import { maxReasonCharacters } from '../../../src/shared/replicated/causes/reasons.ts';
+import type { Tombstone } from '../../../src/shared/replicated/machine.ts';
+import { maxIdCharacters, maxNameCharacters } from '../../../src/shared/replicated/validation/registration-schemas.ts';
 import {
   defaultRegistryLimits,
   maxDepartureBytes,

@@ -1,6 +1,6 @@
 import { EventHistory } from '../../../src/projections/history/event-history.ts';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
-import type { ApplyOutcome } from '../../../src/shared/model/machine.ts';
+import type { ApplyOutcome } from '../../../src/shared/replicated/machine.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 
 /** Keeps the history of its events, as a member does. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { emptyState } from '../../../src/projections/roster/projected-state.ts';
-import type { CommandResult } from '../../../src/shared/model/machine.ts';
+import type { CommandResult } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../../src/state/registry/commands.ts';
 import { throughSnapshot } from '../../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { Command, RegistryEvent } from '../../../src/shared/model/machine.ts';
+import type { Command, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { eventsOf } from '../../../src/state/registry/catalog/status-runs.ts';
 import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { InstanceFilter } from '../../../src/shared/model/service.ts';
+import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { columnsLevel, levelOf } from '../../../src/state/registry/levels.ts';
 import type { encodeCapture, RegistryCapture } from '../../../src/state/registry/snapshot.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { engineSilent } from '../../../src/shared/model/nodes/engine-check.ts';
+import { engineSilent } from '../../../src/shared/replicated/nodes/engine-check.ts';
 import { presumptionOf } from '../../../src/state/registry/presumptions.ts';
 import { DrainDriver } from './drains/drain-driver.ts';
 

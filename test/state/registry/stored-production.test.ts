@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { parseService } from '../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../src/shared/consul/mapping.ts';
-import type { Registration } from '../../../src/shared/model/records.ts';
+import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { storedProductionLevel } from '../../../src/state/registry/levels.ts';
 import { keptWithStored } from '../../../src/state/registry/stored-production.ts';
 import { Incidents } from '../../harness/incidents.ts';

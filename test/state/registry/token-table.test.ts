@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { emptyState, type ProjectedState, restoringState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import type { TokenCommand } from '../../../src/shared/model/machine.ts';
+import type { TokenCommand } from '../../../src/shared/replicated/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { CaptureDecoder, encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { maxTokens, TokenTable } from '../../../src/state/registry/token-table.ts';

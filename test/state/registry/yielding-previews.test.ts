@@ -1,8 +1,8 @@
 /** The rare ways in which a preview meets another instance. `test/previews/` has the common ones. */
 
 import { expect, test } from 'vitest';
-import type { Command } from '../../../src/shared/model/machine.ts';
-import type { Environment } from '../../../src/shared/model/records.ts';
+import type { Command } from '../../../src/shared/replicated/machine.ts';
+import type { Environment } from '../../../src/shared/replicated/records.ts';
 import { lostIdReason, yieldingPreviewsLevel } from '../../../src/state/registry/yielding-previews.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';

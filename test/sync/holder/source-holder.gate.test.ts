@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import { maxChangeBytes } from '../../../src/shared/model/sources/source-service.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import {
   defaultSourceTimes,
-  maxChangeBytes,
   type SourceChange,
   type SourceInstance,
   type SourceRecord,
-} from '../../../src/shared/model/sources/sources.ts';
+} from '../../../src/shared/replicated/sources/sources.ts';
 import { type HolderCalls, SourceHolder, type SourceHolderEvent } from '../../../src/sync/holder/source-holder.ts';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
-import type { Omissions, SourceInstance } from '../../../src/shared/model/sources/sources.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
+import type { Omissions, SourceInstance } from '../../../src/shared/replicated/sources/sources.ts';
 import { WantedState } from '../../../src/sync/holder/wanted-state.ts';
 import { Exporter } from '../../../src/sync/kubernetes/exporter.ts';
 import { Importer } from '../../../src/sync/kubernetes/importer.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
-import type { SourceInstance } from '../../../src/shared/model/sources/sources.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
+import type { SourceInstance } from '../../../src/shared/replicated/sources/sources.ts';
 import type { SourceHolderEvent } from '../../../src/sync/holder/source-holder.ts';
 import { Exporter } from '../../../src/sync/kubernetes/exporter.ts';
 import { Importer } from '../../../src/sync/kubernetes/importer.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { shownService } from '../../../src/shared/model/consul/shown-service.ts';
-import type { Instance } from '../../../src/shared/model/machine.ts';
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
-import { instanceId } from '../../../src/shared/model/validation/registration-schemas.ts';
+import type { Instance } from '../../../src/shared/replicated/machine.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
+import { instanceId } from '../../../src/shared/replicated/validation/registration-schemas.ts';
 import { exportedInstances } from '../../../src/sync/kubernetes/exported-instances.ts';
 import { importedSlices, isUpToDate } from '../../../src/sync/kubernetes/imported-slices.ts';
 import type { EndpointSlice, Port, Service } from '../../../src/sync/kubernetes/objects.ts';

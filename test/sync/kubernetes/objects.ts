@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import type { EndpointSlice, Port, Service, SliceEndpoint } from '../../../src/sync/kubernetes/objects.ts';
 
 export const http: Port = { name: 'http', port: 8080, protocol: 'TCP' };

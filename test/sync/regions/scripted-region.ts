@@ -1,7 +1,8 @@
 import { sleep } from '../../../src/client/calls/facilities.ts';
-import { RegistryError } from '../../../src/shared/model/errors.ts';
-import type { ChangeEvent, InstanceRecord } from '../../../src/shared/model/records.ts';
+import type { ChangeEvent } from '../../../src/shared/model/results.ts';
 import type { ClusterStatus } from '../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import type { RegionCalls } from '../../../src/sync/regions/region-follower.ts';
 import { facilities, read } from '../local-registry.ts';
 

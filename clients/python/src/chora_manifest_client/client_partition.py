@@ -20,7 +20,7 @@ _SHORTEST_SECONDS = 5.0
 #: be one whose failure has not arrived yet.
 _CATCH_UP_SECONDS = 1.0
 
-#: These outputs of checks never change. ``silenceOutputs`` in ``src/shared/model/checks/checks.ts`` defines them.
+#: These outputs of checks never change. ``silenceOutputs`` in ``src/shared/replicated/checks/checks.ts`` defines them.
 _TTL_EXPIRED = "TTL expired"
 _UNREACHED = ("No connection within", "No route to the host", "No route to the network")
 

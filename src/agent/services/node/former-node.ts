@@ -1,7 +1,7 @@
 import type { Facilities } from '../../../client/calls/facilities.ts';
 import { jittered } from '../../../shared/base/backoff.ts';
 import { nodeHeartbeatSeconds } from '../../../shared/model/nodes/node-times.ts';
-import type { HeartbeatTarget } from '../../../shared/model/records.ts';
+import type { HeartbeatTarget } from '../../../shared/replicated/records.ts';
 import { type MemberCalls, RefusalError } from '../member-calls.ts';
 import type { HostLog } from '../problems.ts';
 

@@ -1,4 +1,4 @@
-import { agentService } from '../../../shared/model/nodes/nodes.ts';
+import { agentService } from '../../../shared/replicated/nodes/nodes.ts';
 import { RefusalError } from '../member-calls.ts';
 
 /** Adds the fix to a member's refusal of the node's own instance. Returns `null` if a retry alone can succeed. */

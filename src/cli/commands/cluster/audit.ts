@@ -1,4 +1,4 @@
-import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit.ts';
+import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit-service.ts';
 import { addOperatorOptions, askAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { creatingFile, writingInto } from '../../../server/config/owner-writes.ts';
 import { pastLinksOfRoot } from '../../../server/config/root-links.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
-import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';

@@ -1,13 +1,16 @@
 import { caIn } from '../../../client/calls/member.ts';
-import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../shared/model/access/node-invitations.ts';
-import { rightsText } from '../../../shared/model/tokens.ts';
+import type {
+  CreatedNodeInvitation,
+  NodeInvitationRecord,
+} from '../../../shared/model/access/node-invitation-service.ts';
+import { rightsText } from '../../../shared/model/access/token-service.ts';
 import {
   invitationId,
   maxInvitationSeconds,
   nodeName,
   parseNodeInvitationRequest,
-} from '../../../shared/model/validation/node-invitation-request.ts';
-import { parseRequest } from '../../../shared/model/validation/token-request.ts';
+} from '../../../shared/replicated/validation/node-invitation-request.ts';
+import { parseRequest } from '../../../shared/replicated/validation/token-request.ts';
 import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';

@@ -1,12 +1,7 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import {
-  allNodes,
-  type NodeRecord,
-  nodeNameOf,
-  nodeOfRecord,
-  standsForNodes,
-} from '../../../shared/model/nodes/nodes.ts';
+import { allNodes, type NodeRecord, nodeOfRecord } from '../../../shared/model/nodes/node-records.ts';
 import { refusedNames, refusedServicesOf } from '../../../shared/model/nodes/refused-services.ts';
+import { nodeNameOf, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';

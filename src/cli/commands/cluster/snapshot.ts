@@ -25,7 +25,7 @@ import { creatingFile, writingAsOwner } from '../../../server/config/owner-write
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';

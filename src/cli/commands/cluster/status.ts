@@ -2,11 +2,11 @@ import { checkedEnvironment } from '../../../client/discovery/own-environment.ts
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
 import { roleOf } from '../../../shared/model/member-role.ts';
 import type { ServiceNote } from '../../../shared/model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import { currentServices, noServices, type ServicesStatus } from '../../cluster/current-services.ts';
 import {

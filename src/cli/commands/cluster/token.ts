@@ -1,21 +1,20 @@
 import { isUnknownRight } from '../../../client/older-errors.ts';
-import { undoneLimitCodes } from '../../../shared/model/advice/findings.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { ClusterStatus } from '../../../shared/model/service.ts';
 import {
   type CreatedToken,
-  type Rights,
   rightsText,
   type TokenChangeRecord,
   type TokenRecord,
-  type TokenRequest,
-} from '../../../shared/model/tokens.ts';
+} from '../../../shared/model/access/token-service.ts';
+import { undoneLimitCodes } from '../../../shared/model/advice/findings.ts';
+import type { ClusterStatus } from '../../../shared/model/service.ts';
+import type { Rights, TokenRequest } from '../../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import {
   parseRequest,
   parseTokenRequest,
   tokenName,
   tokenUpdate,
-} from '../../../shared/model/validation/token-request.ts';
+} from '../../../shared/replicated/validation/token-request.ts';
 import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';

@@ -1,4 +1,4 @@
-import { type IdentityRecord, identityText } from '../../../shared/model/tokens.ts';
+import { type IdentityRecord, identityText } from '../../../shared/model/access/token-service.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { fetchIdentity } from '../../options/own-identity.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

@@ -1,5 +1,5 @@
 import type { ManifestClient } from '../../../client/index.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { FileDifference } from '../../apply/changed-fields.ts';
 import { readInputFiles } from '../../apply/input-files.ts';
 import { entriesIn } from '../../apply/services-file.ts';

@@ -3,7 +3,7 @@ import type { EventEmitter } from 'node:events';
 import { access, constants as modes, stat } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
+import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { CommandEnded } from '../../terminal/exit-codes.ts';
 
 const forwarded = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;

@@ -1,12 +1,12 @@
 /** `deregister --environment NAME --all` removes what is left of a further environment, such as its permanent instances. */
 
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { readGrantOf, seesShared } from '../../../shared/model/access/read-limits.ts';
-import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
-import { environmentProblem, isFurther, parseEnvironment } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { ownerAdviceOf } from '../../../shared/model/nodes/owner-advice.ts';
-import type { Environment, InstanceRecord } from '../../../shared/model/records.ts';
+import { readGrantOf, seesShared } from '../../../shared/replicated/access/read-limits.ts';
+import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
+import { environmentProblem, isFurther, parseEnvironment } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Environment, InstanceRecord } from '../../../shared/replicated/records.ts';
 import { type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { fetchIdentity } from '../../options/own-identity.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';

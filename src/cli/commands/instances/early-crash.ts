@@ -6,8 +6,8 @@
 import type { ManifestClient } from '../../../client/index.ts';
 import { noLeaseId } from '../../../client/registration/own-deregistration.ts';
 import { type Address, formatAddress } from '../../../consensus/transport/address.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { RegistrationBody } from '../../../shared/model/records.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../../shared/replicated/records.ts';
 
 /** @throws RegistryError, with the code `lease_mismatch` if another process is listed under the id */
 export async function reportEarlyCrash(

@@ -1,13 +1,14 @@
 import semver from 'semver';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { filterHelp } from '../../../shared/model/queries/filter-help.ts';
-import { matchesAs, statusFor } from '../../../shared/model/queries/filters.ts';
 import { type FilterParameter, filterParameters } from '../../../shared/model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
-import { defaultVisibility, naming, showsEnvironment } from '../../../shared/model/visibility.ts';
+import { defaultVisibility, naming } from '../../../shared/model/visibility.ts';
+import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { matchesAs, statusFor } from '../../../shared/replicated/queries/filters.ts';
+import { showsEnvironment } from '../../../shared/replicated/queries/visible-filter.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { inAllEnvironments } from '../../options/command-client.ts';
 
 /** An explanation reads at most this many instances, and has at most `maxLines` lines. */

@@ -1,6 +1,6 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import type { ExpectationResult } from '../../../shared/model/expectation.ts';
-import { assumedEnvironment } from '../../../shared/model/records.ts';
+import type { ExpectationResult } from '../../../shared/replicated/expectation.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once, parseWholeNumber } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

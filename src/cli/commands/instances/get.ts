@@ -1,10 +1,10 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { instancesOf } from '../../../client/discovery/lookups.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
-import { allEnvironments, isFurther, withLongNames } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
+import { nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
+import { allEnvironments, isFurther, withLongNames } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';

@@ -1,7 +1,7 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import { graphIn } from '../../../shared/model/environment-graph.ts';
 import { findOnlyPreview } from '../../../shared/model/preview-graph.ts';
-import { nameQuestion } from '../../../shared/model/validation/meant-name.ts';
+import { nameQuestion } from '../../../shared/replicated/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

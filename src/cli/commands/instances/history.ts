@@ -1,9 +1,9 @@
 import { Option } from 'commander';
-import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../shared/model/history.ts';
 import { changeTypes, maxLimit } from '../../../shared/model/queries/query-parameters.ts';
-import type { ChangeType } from '../../../shared/model/records.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { ChangeType } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
 import { collect, parseWholeNumber } from '../../options/flag-values.ts';

@@ -1,7 +1,7 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { inAllEnvironments } from '../../options/command-client.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';

@@ -1,7 +1,7 @@
 /** A preview can share its ids with production, and a command that names an id acts in every environment. */
 
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { previewOfCommand } from '../../options/ignored-environment.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { printable } from '../../terminal/output.ts';

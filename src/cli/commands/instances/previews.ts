@@ -1,6 +1,6 @@
 import type { Preview } from '../../../shared/model/dependencies.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
 import { verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError } from '../../terminal/exit-codes.ts';

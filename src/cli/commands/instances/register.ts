@@ -5,13 +5,13 @@ import { isNewRejection, type KeepOptions } from '../../../client/registration/k
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../consensus/transport/address.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
-import { endpointsOf } from '../../../shared/model/endpoints.ts';
-import { longName } from '../../../shared/model/environment-names.ts';
-import { displacesPreview } from '../../../shared/model/environment-refusals.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { InstanceRecord, RegistrationBody } from '../../../shared/model/records.ts';
+import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { longName } from '../../../shared/replicated/environment-names.ts';
+import { displacesPreview } from '../../../shared/replicated/environment-refusals.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceRecord, RegistrationBody } from '../../../shared/replicated/records.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';

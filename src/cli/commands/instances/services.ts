@@ -1,11 +1,12 @@
 import { fetchPages } from '../../../client/calls/pages.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
-import type { InstanceFilter, ServiceSummary } from '../../../shared/model/service.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { countText, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { once } from '../../options/flag-values.ts';

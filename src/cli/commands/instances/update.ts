@@ -1,4 +1,4 @@
-import type { InstanceUpdate } from '../../../shared/model/records.ts';
+import type { InstanceUpdate } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { collect, parseInstanceWords } from '../../options/flag-values.ts';
 import { addMetadataOptions, type PropertyFlags, propertiesFrom } from '../../options/record-flags.ts';

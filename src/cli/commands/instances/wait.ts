@@ -2,7 +2,7 @@ import { whereOf } from '../../../client/discovery/own-environment.ts';
 import { ServiceView } from '../../../client/discovery/service-view.ts';
 import { minResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../shared/model/queries/query-parameters.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';

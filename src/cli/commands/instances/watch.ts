@@ -1,8 +1,8 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
-import { isForcedDrain } from '../../../shared/model/drains/forced.ts';
-import { minUpOf } from '../../../shared/model/drains/guard.ts';
-import type { AnyWatchEvent, WatchedRecord } from '../../../shared/model/records.ts';
+import type { AnyWatchEvent, WatchedRecord } from '../../../shared/model/results.ts';
+import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
+import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
 import { inAllEnvironments } from '../../options/command-client.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';

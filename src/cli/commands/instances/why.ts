@@ -1,5 +1,5 @@
 import type { Explanation, Fact } from '../../../shared/model/causes/explanation.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
 import { type HeldLock, LockNotAcquiredError, type LockOptions, type ManifestClient } from '../../../client/index.ts';
-import { claimTtl, maxOwnerCharacters } from '../../../shared/model/locks/locks.ts';
 import { sharedLockNotice } from '../../../shared/model/own-preview.ts';
+import { claimTtl, maxOwnerCharacters } from '../../../shared/replicated/locks/locks.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import { previewOfCommand } from '../../options/ignored-environment.ts';

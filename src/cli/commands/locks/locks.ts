@@ -1,6 +1,6 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import type { LockKey, LockRecord } from '../../../shared/model/locks/locks.ts';
+import type { LockKey, LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';

@@ -1,12 +1,12 @@
 import { getHeapStatistics } from 'node:v8';
 import { isUntrusted } from '../../../client/calls/call-errors.ts';
-import { environmentProblem, parseEnvironment } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { membersService } from '../../../shared/model/members-service.ts';
-import { datacenterKeywords, defaultDistance, maxDistance } from '../../../shared/model/regions/datacenters.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
-import { nameQuestion } from '../../../shared/model/validation/meant-name.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import { datacenterKeywords, defaultDistance, maxDistance } from '../../../shared/replicated/datacenters.ts';
+import { environmentProblem, parseEnvironment } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
+import { nameQuestion } from '../../../shared/replicated/validation/meant-name.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { OriginError } from '../../../sync/origin-error.ts';
 import { typicalCopyBytes } from '../../../sync/regions/copies.ts';
 import { regionErrorOf } from '../../../sync/regions/region-errors.ts';

@@ -1,6 +1,6 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
-import { defaultDistance, localDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import { defaultDistance, localDatacenter } from '../../../shared/replicated/datacenters.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';

@@ -1,6 +1,6 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';

@@ -1,7 +1,4 @@
-import { coversEnvironment } from '../../../shared/model/access/environments.ts';
-import { refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { ClaimName } from '../../../shared/model/leases/lease-commands.ts';
+import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import {
   cursorAfterLock,
   defaultLocksPerPage,
@@ -12,20 +9,21 @@ import {
   parseLocksQuery,
   parseRevocation,
 } from '../../../shared/model/locks/lock-requests.ts';
+import type { ClaimKey, LockService, LocksPage } from '../../../shared/model/locks/lock-service.ts';
+import type { ReadResponse, ServedOptions } from '../../../shared/model/service.ts';
+import { coversEnvironment } from '../../../shared/replicated/access/environments.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { ClaimName } from '../../../shared/replicated/locks/lease-commands.ts';
 import {
-  type ClaimKey,
   type ClaimRecord,
   claimTtl,
   type LockKey,
   type LockRecord,
-  type LockService,
-  type LocksPage,
   type LocksQuery,
   maxClaims,
   maxClaimsPerLock,
   maxOwnerCharacters,
-} from '../../../shared/model/locks/locks.ts';
-import type { ReadResponse, ServedOptions } from '../../../shared/model/service.ts';
+} from '../../../shared/replicated/locks/locks.ts';
 import { levelOf } from '../../../state/registry/levels.ts';
 import type { ClaimLease } from '../../../state/registry/locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';

@@ -1,16 +1,14 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
+import type { FoundSessions, SessionGuard, SessionService } from '../../../shared/model/keys/session-service.ts';
+import type { LongPoll, ServedOptions } from '../../../shared/model/service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import {
   checkSession,
-  type FoundSessions,
   maxSessions,
   memoryOfSession,
   type Session,
-  type SessionGuard,
   type SessionRequest,
-  type SessionService,
-} from '../../../shared/model/keys/sessions.ts';
-import type { SessionResult } from '../../../shared/model/leases/lease-commands.ts';
-import type { LongPoll, ServedOptions } from '../../../shared/model/service.ts';
+} from '../../../shared/replicated/keys/sessions.ts';
+import type { SessionResult } from '../../../shared/replicated/locks/lease-commands.ts';
 import type { SessionLease } from '../../../state/registry/locks/bare-leases.ts';
 import type { ReadonlySessionTable } from '../../../state/registry/locks/session-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';

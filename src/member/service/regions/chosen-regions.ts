@@ -1,13 +1,14 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import type { CopyAge } from '../../../shared/model/records.ts';
+import type { CopyAge } from '../../../shared/model/results.ts';
+import type { ReadResponse } from '../../../shared/model/service.ts';
 import {
   allDatacenters,
   datacenterOf,
   localDatacenter,
   nearestDatacenter,
-} from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter, InstanceKey, ReadResponse } from '../../../shared/model/service.ts';
+} from '../../../shared/replicated/datacenters.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { InstanceFilter, InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { Page, type Selection } from '../../../state/registry/catalog/page.ts';
 import type { RegistryState } from '../../../state/registry/registry-state.ts';

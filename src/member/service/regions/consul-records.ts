@@ -1,6 +1,6 @@
-import type { Instance } from '../../../shared/model/machine.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
-import type { CurrentRecord } from '../../../shared/model/records.ts';
+import type { CurrentRecord } from '../../../shared/model/results.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 
 /**
  * Adds what Consul's API shows of the instance to its record. The sync of another region copies this field, so that

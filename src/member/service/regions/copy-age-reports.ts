@@ -1,6 +1,6 @@
-import type { CopyAge } from '../../../shared/model/records.ts';
-import { datacenterOf, localDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
+import type { CopyAge } from '../../../shared/model/results.ts';
+import { datacenterOf, localDatacenter } from '../../../shared/replicated/datacenters.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { ChosenRegions } from './chosen-regions.ts';
 

@@ -4,12 +4,12 @@
  */
 
 import { longStep, type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { HealthyFirst } from '../../../shared/model/maintenance.ts';
 import { isPreferredToAllCopies, nearestInstances } from '../../../shared/model/regions/nearest.ts';
-import type { InstanceFilter, InstanceKey } from '../../../shared/model/service.ts';
-import { hidesAny, type VisibleFilter } from '../../../shared/model/visibility.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { HealthyFirst } from '../../../shared/replicated/maintenance.ts';
+import type { InstanceFilter, InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { hidesAny, type VisibleFilter } from '../../../shared/replicated/queries/visible-filter.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { Page, Selection } from '../../../state/registry/catalog/page.ts';
 import { RowFilter } from '../../../state/registry/catalog/row-filter.ts';

@@ -1,13 +1,13 @@
 /** This file checks the filter `datacenter` against what only a member knows: its own name and its remote sources. */
 
-import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   allDatacenters,
   datacenterKeywords,
   nearestDatacenter,
   normalDatacenter,
-} from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
+} from '../../../shared/replicated/datacenters.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { RegistryState } from '../../../state/registry/registry-state.ts';
 
 type RegionFilter = Pick<InstanceFilter, 'datacenter' | 'leader'>;

@@ -1,16 +1,19 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../projections/history/call-report-store.ts';
-import { coversEnvironment, crossingOf, outsideEnvironments } from '../../../shared/model/access/environments.ts';
-import { owningNodeOf, refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
+import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { Environment } from '../../../shared/model/records.ts';
+import { outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
-import type { InstanceKey, ServedOptions } from '../../../shared/model/service.ts';
+import type { ServedOptions } from '../../../shared/model/service.ts';
 import { parseCallReport } from '../../../shared/model/validation/call-report-request.ts';
+import { coversEnvironment, crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 
 type State = MemberContext['state'];

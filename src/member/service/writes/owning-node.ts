@@ -1,7 +1,7 @@
-import { owningNodeKey } from '../../../shared/model/access/node-limits.ts';
-import type { Registration } from '../../../shared/model/records.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { sealed } from '../../../shared/model/validation/validation.ts';
+import { owningNodeKey } from '../../../shared/replicated/access/node-limits.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
+import { sealed } from '../../../shared/replicated/validation/validation.ts';
 
 /** An instance that a program registers with the token of a node belongs to that node, without the program saying so. */
 export function withOwningNode(registration: Registration, { onNode }: ServedOptions): Registration {

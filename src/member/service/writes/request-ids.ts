@@ -4,10 +4,10 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { TransactKeysCommand } from '../../../shared/model/keys/transactions.ts';
-import type { Revocation } from '../../../shared/model/locks/locks.ts';
+import type { Revocation } from '../../../shared/model/locks/lock-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { sortedJson } from '../../../shared/model/validation/json-values.ts';
+import type { TransactKeysCommand } from '../../../shared/replicated/keys/transactions.ts';
+import { sortedJson } from '../../../shared/replicated/validation/json-values.ts';
 import { encodeCommand } from '../../../state/registry/commands.ts';
 
 /**

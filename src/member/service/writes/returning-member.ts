@@ -1,5 +1,5 @@
-import type { RegistryError } from '../../../shared/model/errors.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { unavailable } from '../../log/call-errors.ts';
 import type { ReplicatedLog } from '../../log/replicated-log.ts';

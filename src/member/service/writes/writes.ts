@@ -1,8 +1,9 @@
-import { type NodeLimited, outsideNode } from '../../../shared/model/access/node-limits.ts';
-import { environmentRefusalError } from '../../../shared/model/environment-refusals.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { CommandResult } from '../../../shared/model/machine.ts';
+import { outsideNode } from '../../../shared/model/access/node-errors.ts';
+import { environmentRefusalError } from '../../../shared/model/environment-errors.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import type { NodeLimited } from '../../../shared/replicated/access/node-limits.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { CommandResult } from '../../../shared/replicated/machine.ts';
 import type { ClientCommand } from '../../../state/registry/commands.ts';
 import { levelOf, nodeLimitsLevel } from '../../../state/registry/levels.ts';
 import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../state/registry/node-boundary.ts';

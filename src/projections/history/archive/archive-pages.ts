@@ -2,7 +2,7 @@ import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Level } from 'level';
 import { checksum } from '../../../consensus/log-encoding/checksum.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { memoryOfHeader } from '../../../state/registry/catalog/packed-registration.ts';
 import { encodeIndexRow } from '../event-index.ts';

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { decodeIndexRow, type IndexRow } from '../event-index.ts';
 import { decodeEvents } from '../event-page.ts';
 import { isKept } from '../omitted-events.ts';

@@ -1,6 +1,6 @@
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
 import type { HistoryPage, HistoryQuery } from '../../../shared/model/history.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { IndexSearch } from '../event-index.ts';
 import { defaultHistoryLimit, describingChanges, instanceFilterOf, wantedBy } from '../past-changes.ts';

@@ -1,4 +1,4 @@
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { OwedEvent } from '../mass-restarts.ts';
 import { isOmitted } from '../omitted-events.ts';
 import { type Database, keyOf, pagesOf, putsOf } from './archive-pages.ts';

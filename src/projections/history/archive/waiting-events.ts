@@ -1,5 +1,5 @@
 import { Queue } from '../../../shared/base/queue.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { type Change, eventIn } from '../../../state/registry/catalog/status-runs.ts';
 import type { MassRestarts } from '../mass-restarts.ts';
 import { OmittedEvent } from '../omitted-events.ts';

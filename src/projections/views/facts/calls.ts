@@ -2,7 +2,7 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import type { Environment } from '../../../shared/model/records.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import {
   callersOf,

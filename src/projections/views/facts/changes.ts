@@ -2,12 +2,12 @@
 
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Observation } from '../../../shared/model/causes/service-facts.ts';
-import { addressOf } from '../../../shared/model/drains/addresses.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { holdersOf } from '../../../shared/model/maintenance.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import { assumedEnvironment } from '../../../shared/model/records.ts';
 import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
+import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { findingUpHistory } from '../service-past.ts';
 import { append } from '../verdict/calls.ts';

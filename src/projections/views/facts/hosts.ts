@@ -1,13 +1,13 @@
 /** Finds the facts about the machines of a service: the problems of its nodes, and the silences that it is part of. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { lastingSilenceIn } from '../../../shared/model/causes/cluster-events.ts';
-import { nodeOfSite } from '../../../shared/model/drains/addresses.ts';
-import { endpointsOf } from '../../../shared/model/endpoints.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
+import { lastingSilenceIn } from '../../../shared/model/causes/disturbances.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import type { Silence } from '../../../shared/model/overview.ts';
+import { nodeOfSite } from '../../../shared/replicated/drains/addresses.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { describingRefusals, listingNodeProblems } from '../nodes.ts';
 import { findingSilences } from '../silences.ts';
 import type { Records } from '../verdict/index.ts';

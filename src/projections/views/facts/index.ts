@@ -5,8 +5,6 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import {
   type EnvironmentVerdict,
   expectAdvice,
@@ -16,6 +14,8 @@ import {
   verdictFor,
   verdictsOf,
 } from '../../../shared/model/verdict.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';

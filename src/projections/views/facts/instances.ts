@@ -1,9 +1,9 @@
 /** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { conditionOf, isServing } from '../../../shared/model/traffic.ts';
 import { failureText, vacancyText } from '../../../shared/model/verdict.ts';
+import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';

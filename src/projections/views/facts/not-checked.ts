@@ -1,8 +1,8 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';
 import { subjectOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';

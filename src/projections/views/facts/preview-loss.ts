@@ -1,11 +1,11 @@
 /** A preview that loses its last instance of a service falls back to its base. Its tests may then pass on the wrong code. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import { stepsOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
+import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';

@@ -2,7 +2,7 @@
 
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { noRefusals } from '../../../shared/model/causes/refused-heartbeats.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';

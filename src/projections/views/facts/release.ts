@@ -1,5 +1,5 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import type { Release } from '../why/losses.ts';
 import { releaseClauseOf, sentence, timeOf } from '../why/sentences.ts';

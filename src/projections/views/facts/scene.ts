@@ -1,6 +1,6 @@
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
 import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { maxNames } from '../verdict/call-texts.ts';

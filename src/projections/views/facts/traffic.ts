@@ -2,15 +2,16 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
-import { latestSilenceIn } from '../../../shared/model/causes/cluster-events.ts';
-import { maxReasonCharacters } from '../../../shared/model/causes/reasons.ts';
-import { hasNoAddress, noAddressReasonKey } from '../../../shared/model/consul/meta.ts';
-import { addressOf } from '../../../shared/model/drains/addresses.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
-import { assumedEnvironment } from '../../../shared/model/records.ts';
 import { reachedAmong } from '../../../shared/model/selector/reach.ts';
-import { interfaceNames, isServing, isTakenAsUp, type TrafficInterface } from '../../../shared/model/traffic.ts';
+import { interfaceNames, type TrafficInterface } from '../../../shared/model/traffic.ts';
+import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
+import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
+import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { hasNoAddress, noAddressReasonKey } from '../../../shared/replicated/consul/meta.ts';
+import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import { append } from '../verdict/calls.ts';
 import { tallying } from '../verdict/tally.ts';

@@ -8,9 +8,9 @@ import {
   type PeriodKind,
   type StoredCallReport,
 } from '../../../shared/model/causes/call-reports.ts';
-import { siteOfHeader } from '../../../shared/model/drains/addresses.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import type { LocalEvents } from '../../history/local-events.ts';

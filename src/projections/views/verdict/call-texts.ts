@@ -8,8 +8,8 @@ import {
   isAlarming,
   type StoredCallReport,
 } from '../../../shared/model/causes/call-reports.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';

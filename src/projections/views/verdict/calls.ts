@@ -13,11 +13,11 @@ import {
   type PeriodKind,
   type StoredCallReport,
 } from '../../../shared/model/causes/call-reports.ts';
-import { endpointsOf } from '../../../shared/model/endpoints.ts';
-import { type InstanceHeader, unpackRegistration } from '../../../shared/model/instance-header.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 
 export interface CallEvidence {

@@ -2,9 +2,9 @@
 
 import { leadingNames } from '../../../shared/base/top-n.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
 import type { Failure } from '../../../shared/model/verdict.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';

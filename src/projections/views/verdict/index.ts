@@ -5,14 +5,14 @@
  */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
 import { reachedAmong } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';

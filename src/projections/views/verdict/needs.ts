@@ -1,8 +1,8 @@
 /** Finds the environments in which other services need a service. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import type { Environment } from '../../../shared/model/records.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 

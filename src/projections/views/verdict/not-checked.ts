@@ -1,8 +1,8 @@
 /** Applies the rule of `shared/model/checks/not-checked.ts` to the catalog. */
 
 import { isNotChecked } from '../../../shared/model/checks/not-checked.ts';
-import { isCheckOfNode } from '../../../shared/model/compat.ts';
-import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
+import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
 import type { PackedRegistration } from '../../../state/registry/catalog/packed-registration.ts';
 import type { Profile } from '../../../state/registry/catalog/profiles.ts';
 

@@ -4,10 +4,10 @@
  */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { siteOfHeader } from '../../../shared/model/drains/addresses.ts';
-import { holdersOf } from '../../../shared/model/maintenance.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';

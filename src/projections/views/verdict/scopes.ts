@@ -1,8 +1,8 @@
 /** Divides the instances of a service into the groups that get one verdict each. */
 
-import { isPreview, standardEnvironments } from '../../../shared/model/environment-names.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
 import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import { isPreview, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type Environments, inReportOrder } from './needs.ts';
 import type { Tallies, Tally } from './tally.ts';
 

@@ -4,16 +4,16 @@
  */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../../shared/model/overview.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
-import { isTakenAsUp, standingOf } from '../../../shared/model/traffic.ts';
 import {
   type EnvironmentVerdict,
   namedEnvironmentOf,
   verdictsOf,
   verdictsOutsidePreviews,
 } from '../../../shared/model/verdict.ts';
+import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';

@@ -1,8 +1,8 @@
 /** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';

@@ -1,6 +1,6 @@
-import { environmentOf } from '../../../shared/model/drains/guard.ts';
-import { findRepeatedProcesses } from '../../../shared/model/drains/processes.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
+import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { append } from './calls.ts';

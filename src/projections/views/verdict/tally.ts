@@ -2,16 +2,17 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { TopN } from '../../../shared/base/top-n.ts';
-import { areOneService } from '../../../shared/model/consul/spellings.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
-import { environmentOf, minUpOf } from '../../../shared/model/drains/guard.ts';
-import { serverKey } from '../../../shared/model/drains/servers.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import { membersService } from '../../../shared/model/members-service.ts';
-import { isNodeInstance, standsForNodes } from '../../../shared/model/nodes/nodes.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { conditionOf, isTakenAsUp, standingOf } from '../../../shared/model/traffic.ts';
+import { conditionOf, isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
+import { areOneService } from '../../../shared/replicated/consul/spellings.ts';
+import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
+import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
+import { serverKey } from '../../../shared/replicated/drains/servers.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
+import { isNodeInstance, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';

@@ -2,9 +2,9 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/model/records.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
 import { append, type CallFindings } from '../verdict/calls.ts';

@@ -1,9 +1,9 @@
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Cause } from '../../../shared/model/causes/explanation.ts';
-import { readReason, writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { listOwnChecks } from '../../../shared/model/checks/not-checked.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { readReason, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';

@@ -4,11 +4,11 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Cause } from '../../../shared/model/causes/explanation.ts';
-import { type InstanceHeader, unpackRegistration } from '../../../shared/model/instance-header.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { gapClauseOf } from './causes.ts';
 import { dependenciesOf, type FailedDependency } from './dependencies.ts';
 import { isUnplanned, type Loss, latestMsOf, nameOf, type Release } from './losses.ts';

@@ -2,10 +2,10 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Environment } from '../../../shared/model/records.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Copies } from '../../../state/registry/sources/copies.ts';
 import type { FailingLink } from '../facts/calls.ts';

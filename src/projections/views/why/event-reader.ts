@@ -1,6 +1,6 @@
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { type IndexRow, IndexSearch } from '../../history/event-index.ts';
 import type { History } from '../../history/history.ts';
 import { isLocalEvent, type LocalEvents } from '../../history/local-events.ts';

@@ -1,9 +1,10 @@
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { type ClusterEvent, disturbances } from '../../../shared/model/causes/cluster-events.ts';
+import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { Fact } from '../../../shared/model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { isInPastOf } from '../preview-boundary.ts';

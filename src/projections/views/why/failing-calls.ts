@@ -1,9 +1,9 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import { type InstanceHeader, unpackRegistration } from '../../../shared/model/instance-header.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { CallPast } from '../verdict/call-past.ts';
 import { labelsOf, withRole } from '../verdict/call-texts.ts';

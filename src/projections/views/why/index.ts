@@ -11,9 +11,9 @@ import type { Requester, Scheduler } from '../../../shared/base/runtime/schedule
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import type { Environment } from '../../../shared/model/records.ts';
 import { servingText, verdictIn } from '../../../shared/model/verdict.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { History } from '../../history/history.ts';

@@ -1,8 +1,8 @@
 import { collecting } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { agentService, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isOfOtherBoot } from '../../../state/registry/drains/hosted-drains.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';

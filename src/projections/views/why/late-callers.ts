@@ -5,7 +5,7 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
 import { callersOf } from '../verdict/call-texts.ts';

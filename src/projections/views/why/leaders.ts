@@ -3,11 +3,11 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { Leadership } from '../../../shared/model/causes/explanation.ts';
-import { maxReasonCharacters } from '../../../shared/model/causes/reasons.ts';
-import { readReason, writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { electionOf } from '../../../shared/model/locks/election-groups.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { isTakenAsUp, standingOf } from '../../../shared/model/traffic.ts';
+import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
+import { readReason, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
+import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../../state/registry/levels.ts';
 import type { RegistryState } from '../../../state/registry/registry-state.ts';

@@ -1,7 +1,7 @@
-import { isCrashReason, readReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { isProbed } from '../../../shared/model/checks/checks.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { isServing, standingOf } from '../../../shared/model/traffic.ts';
+import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isProbed } from '../../../shared/replicated/checks/checks.ts';
+import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { fateAfter, isRemoval } from '../../roster/observations.ts';
 import { graceMs } from '../../roster/roster.ts';
@@ -61,7 +61,7 @@ export function isCrash(event: RegistryEvent | undefined): boolean {
   return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
 }
 
-export { isServing } from '../../../shared/model/traffic.ts';
+export { isServing } from '../../../shared/replicated/conditions.ts';
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
 export function isFailureKind(kind: LossKind | null): boolean {

@@ -1,8 +1,8 @@
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { nearestName } from '../../../shared/base/text/nearest-name.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import { type Cause, causes, type Explanation } from '../../../shared/model/causes/explanation.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { gapClauseOf, isGap } from './causes.ts';

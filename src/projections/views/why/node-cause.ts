@@ -1,10 +1,11 @@
 /** Describes a loss that the node of an instance has caused, so that all its services get one explanation. */
 
 import { shortLine } from '../../../shared/base/text/printable.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { nodeProblemText, silenceText } from '../../../shared/model/nodes/node-problems.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
+import { silenceText } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
 import { nodeInstanceOf } from '../nodes.ts';

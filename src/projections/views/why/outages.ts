@@ -1,8 +1,8 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isFurther, isPreview } from '../../../shared/model/environment-names.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import type { Environment } from '../../../shared/model/records.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { inReportOrder } from '../verdict/needs.ts';
 import { earliestMsOf, isCrash, isFailureKind, isUnknownKind, type Loss, type Moment, probedMsOf } from './losses.ts';

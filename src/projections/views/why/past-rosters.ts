@@ -1,9 +1,9 @@
 /** Replays the rosters of one service, which alone decide whether and until when it lacked an instance. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import type { Environment } from '../../../shared/model/records.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { findingShortage, type Shortage } from '../verdict/shortage.ts';

@@ -3,7 +3,6 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
 import type { Explanation, Fact } from '../../../shared/model/causes/explanation.ts';
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
-import { baseOf, standardEnvironments } from '../../../shared/model/environment-names.ts';
 import {
   hasCount,
   servingText,
@@ -11,6 +10,7 @@ import {
   verdictsOutsidePreviews,
   verdictText,
 } from '../../../shared/model/verdict.ts';
+import { baseOf, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';

@@ -1,8 +1,8 @@
 /** Recognises instances of several services or nodes that fell silent together, and so probably have one cause. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { type ClusterEvent, latestSilenceIn } from '../../../shared/model/causes/cluster-events.ts';
 import { showsSilence } from '../../../shared/model/client-partition.ts';
+import { type ClusterEvent, latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
 import type { Loss } from './losses.ts';

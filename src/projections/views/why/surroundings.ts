@@ -1,9 +1,9 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
 import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { append } from '../verdict/calls.ts';
 import type { ReadBudget, Walk } from './event-reader.ts';

@@ -1,8 +1,8 @@
 import semver from 'semver';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { Replay } from '../../roster/replay.ts';

@@ -1,7 +1,7 @@
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import { LogLimit } from '../../../shared/base/runtime/log-limit.ts';
-import { type AuditNote, folderDeletion } from '../../../shared/model/access/audit.ts';
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import { type AuditNote, folderDeletion } from '../../../shared/replicated/access/audit.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { AuthorizedCall } from '../authorized-call.ts';
 import { asRegistryError } from '../error-table.ts';

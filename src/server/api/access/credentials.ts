@@ -1,10 +1,11 @@
 import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { memoize } from '../../../shared/base/memoize.ts';
-import type { ReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import type { TokenService } from '../../../shared/model/access/token-service.ts';
 import { enrolAgain } from '../../../shared/model/nodes/enrol-again.ts';
-import { rightsOf, type StoredToken, type TokenService } from '../../../shared/model/tokens.ts';
+import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
+import { rightsOf, type StoredToken } from '../../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
 import { readLimitOf } from './limited-readers.ts';

@@ -1,7 +1,7 @@
 import { forwardingNodeHeader, lentTokenHeader } from '../../../shared/listeners/agent-protocol.ts';
-import type { NodeLimit } from '../../../shared/model/access/node-limits.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { nodeNames } from '../../../shared/model/nodes/nodes.ts';
+import type { NodeLimit } from '../../../shared/replicated/access/node-limits.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
 import { type Caller, tokenOf } from './credentials.ts';
 import { creatorOf, type Identity } from './identity.ts';

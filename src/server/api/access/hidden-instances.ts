@@ -1,8 +1,8 @@
 /** The reads within a write see all instances. This file keeps its refusals from naming those that the caller may not see. */
 
-import { seesOwn, seesShared } from '../../../shared/model/access/read-limits.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
+import { seesOwn, seesShared } from '../../../shared/replicated/access/read-limits.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Identity } from './identity.ts';
 
 type Placed = InstanceKey & { readonly metadata?: { readonly environment?: string | undefined } };

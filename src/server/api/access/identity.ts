@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Eventually } from '../../../shared/base/eventually.ts';
-import type { ReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { type IdentityRecord, type Rights, rightsOf } from '../../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
+import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
+import { type Rights, rightsOf } from '../../../shared/replicated/access/tokens.ts';
 
 /** Who calls, and with which rights. */
 export interface Identity extends Rights {

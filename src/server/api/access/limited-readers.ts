@@ -2,14 +2,17 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { andThen } from '../../../shared/base/eventually.ts';
-import { nodeInstanceKey } from '../../../shared/consul/hosted-registration.ts';
-import { allServices, mayLookUp, type ReadLimit, readGrantOf } from '../../../shared/model/access/read-limits.ts';
-import type { ListingScope } from '../../../shared/model/compat.ts';
-import { invalidParameter, RegistryError } from '../../../shared/model/errors.ts';
+import { allServices } from '../../../shared/model/access/limited-reads.ts';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
+import type { ListingScope } from '../../../shared/model/consul/compat-service.ts';
 import type { ServiceLookup } from '../../../shared/model/gateway.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import type { ClusterStatus, HealthReport, InstanceFilter } from '../../../shared/model/service.ts';
-import type { IdentityRecord, Rights } from '../../../shared/model/tokens.ts';
+import type { ClusterStatus, HealthReport } from '../../../shared/model/service.ts';
+import { mayLookUp, type ReadLimit, readGrantOf } from '../../../shared/replicated/access/read-limits.ts';
+import type { Rights } from '../../../shared/replicated/access/tokens.ts';
+import { nodeInstanceKey } from '../../../shared/replicated/consul/node-instance-key.ts';
+import { invalidParameter, RegistryError } from '../../../shared/replicated/errors.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Operation } from '../operations.ts';
 import type { Identity } from './identity.ts';
 

@@ -1,12 +1,12 @@
 /** This file applies the rights of a caller to the instances of a node that it drains. */
 
-import { useMemberConfig } from '../../../shared/model/access/node-limits.ts';
-import { hiddenInstance } from '../../../shared/model/access/read-limits.ts';
+import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
+import { useMemberConfig } from '../../../shared/model/access/node-errors.ts';
 import { environmentsOf } from '../../../shared/model/access/write-rights.ts';
 import type { NodeMaintenanceResult } from '../../../shared/model/drains/node-drains.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Registration } from '../../../shared/model/records.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { isHidden } from './hidden-instances.ts';
 

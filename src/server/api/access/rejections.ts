@@ -1,5 +1,5 @@
 import { LogLimit } from '../../../shared/base/runtime/log-limit.ts';
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
 
 /** Counts all requests that lack a right, and logs some of them. */

@@ -1,5 +1,5 @@
 import { RecentMap } from '../../../shared/base/recent-map.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Services } from '../operation-context.ts';
 import type { Identity } from './identity.ts';
 

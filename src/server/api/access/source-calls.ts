@@ -1,11 +1,13 @@
 /** This file applies the rights of a caller to the items of its writes to a source. */
 
-import { crossingOf, outsideEnvironments } from '../../../shared/model/access/environments.ts';
 import { environmentsOf } from '../../../shared/model/access/write-rights.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import type { SourceChangeResult, SourceInstance, SourceService } from '../../../shared/model/sources/sources.ts';
+import type { SourceChangeResult, SourceService } from '../../../shared/model/sources/source-service.ts';
 import { parseSourceChange, withoutRefused } from '../../../shared/model/validation/source-requests.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { SourceInstance } from '../../../shared/replicated/sources/sources.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { environmentsOfAnyService } from './grants.ts';
 

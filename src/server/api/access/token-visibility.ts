@@ -1,8 +1,9 @@
 import { hash } from 'node:crypto';
-import type { ReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { isFurther } from '../../../shared/model/environment-names.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { defaultVisibility, naming, type Visibility } from '../../../shared/model/visibility.ts';
+import { defaultVisibility, naming } from '../../../shared/model/visibility.ts';
+import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import type { Visibility } from '../../../shared/replicated/queries/visible-filter.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Identity } from './identity.ts';
 
 /** Each request has an identity of its own, but the requests of one token share the objects with its limits. */

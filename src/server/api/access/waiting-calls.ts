@@ -1,4 +1,4 @@
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 
 /** One check takes half a millisecond for 10,000 calls. */
 const checkEveryMs = 250;

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 
 /** The estimated memory of one parsed value. An empty object takes 64 bytes, and one with new or numeric keys more. */
 const bytesPerValue = 128;

@@ -1,7 +1,7 @@
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import { heapLimitBytes } from '../../../shared/base/runtime/process-heap.ts';
 import { SharedLimit } from '../../../shared/base/runtime/shared-limit.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { HeapGuard } from './heap-guard.ts';
 import { HeldMemory } from './held-memory.ts';
 

@@ -1,17 +1,24 @@
 import { isIP, isIPv6 } from 'node:net';
 import { type AgentServiceHealth, nodeIdOf, serviceHealthOf } from '../../../shared/consul/agent-api.ts';
-import type { CheckState } from '../../../shared/model/checks/checks.ts';
-import { type ConsulCheck, isPartOfNode } from '../../../shared/model/compat.ts';
-import { type IndexOrigin, indexOfRevision } from '../../../shared/model/consul/indexes.ts';
-import { nodeOf, type ShownNode, type ShownService, shownService } from '../../../shared/model/consul/shown-service.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { membersService } from '../../../shared/model/members-service.ts';
-import { isEngineSilent } from '../../../shared/model/nodes/engine-check.ts';
-import { agentCheckId, isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
-import { isHosted, ownerOf } from '../../../shared/model/owners.ts';
+import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import type { ElectionLookup } from '../../../shared/model/selector/selector.ts';
 import { withTrueLabels } from '../../../shared/model/selector/shown-labels.ts';
-import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../../shared/model/traffic.ts';
+import { traffic } from '../../../shared/model/traffic.ts';
+import type { CheckState } from '../../../shared/replicated/checks/checks.ts';
+import { conditionOf, isTakenAsUp, isUnchecked } from '../../../shared/replicated/conditions.ts';
+import {
+  type ConsulCheck,
+  isPartOfNode,
+  nodeOf,
+  type ShownNode,
+  type ShownService,
+} from '../../../shared/replicated/consul/compat.ts';
+import { type IndexOrigin, indexOfRevision } from '../../../shared/replicated/consul/indexes.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
+import { isEngineSilent } from '../../../shared/replicated/nodes/engine-check.ts';
+import { agentCheckId, isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import { isHosted, ownerOf } from '../../../shared/replicated/owners.ts';
 
 /** Builds the objects of Consul's responses. Each instance brings its own node (`nodeOf`) and that node's checks. */
 

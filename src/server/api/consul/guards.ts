@@ -2,8 +2,9 @@
 
 import { posix } from 'node:path';
 import { refuseOtherNamespace } from '../../../shared/consul/namespaces.ts';
-import { consulKey, type ListingView } from '../../../shared/model/compat.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { consulKey } from '../../../shared/replicated/consul/compat.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -2,10 +2,10 @@
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
 import { consulVersion, gossipProtocols } from '../../../shared/consul/agent-api.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import { nodeOf } from '../../../shared/model/consul/shown-service.ts';
-import { endpointOf } from '../../../shared/model/endpoints.ts';
-import { agentService } from '../../../shared/model/nodes/nodes.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import { endpointOf } from '../../../shared/replicated/endpoints.ts';
+import { agentService } from '../../../shared/replicated/nodes/nodes.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';

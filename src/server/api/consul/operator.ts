@@ -2,8 +2,8 @@
 
 import { consulVersion } from '../../../shared/consul/agent-api.ts';
 import { keepsUp } from '../../../shared/model/advice/commit-ability.ts';
-import { endpointOf, endpointText } from '../../../shared/model/endpoints.ts';
 import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
+import { endpointOf, endpointText } from '../../../shared/replicated/endpoints.ts';
 
 export interface AutopilotHealth {
   readonly Healthy: boolean;

@@ -4,7 +4,7 @@
  */
 
 import { isIP } from 'node:net';
-import type { ShownNode } from '../../../shared/model/consul/shown-service.ts';
+import type { ShownNode } from '../../../shared/replicated/consul/compat.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';

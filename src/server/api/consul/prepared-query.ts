@@ -5,13 +5,8 @@
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
-import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import { hasNoAddress } from '../../../shared/model/consul/meta.ts';
-import { isFurther } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import {
   electionsAmong,
@@ -22,6 +17,11 @@ import {
   selectorOfTags,
   splitLabels,
 } from '../../../shared/model/selector/selector.ts';
+import { hasNoAddress } from '../../../shared/replicated/consul/meta.ts';
+import { nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { allChecksOf, entryOf, toHealthEntry } from './entries.ts';

@@ -1,9 +1,9 @@
 /** Serves the reads of Consul's API that can ask for the copies of peer regions (docs/consul.md#other-regions). */
 
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
-import type { Listing, ListingScope, ListingView } from '../../../shared/model/compat.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import type { Listing, ListingScope, ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { isPeerRegion, listedDatacenter } from '../../../shared/model/regions/listed-regions.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { ChangedRights } from '../access/access.ts';
 import type { Identity } from '../access/identity.ts';
 import { visibilityOf } from '../access/token-visibility.ts';

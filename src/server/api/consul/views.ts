@@ -7,15 +7,16 @@ import {
   serviceShape as service,
 } from '../../../shared/consul/agent-api.ts';
 import { parseFilter, type Shape } from '../../../shared/consul/filter.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import type { IndexOrigin } from '../../../shared/model/consul/indexes.ts';
-import { hasNoAddress } from '../../../shared/model/consul/meta.ts';
-import { nodeOf, shownService } from '../../../shared/model/consul/shown-service.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import type { Environment } from '../../../shared/model/records.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import { nearestInstances } from '../../../shared/model/regions/nearest.ts';
 import { electionsAmong, matcherOf, selectorOfTags } from '../../../shared/model/selector/selector.ts';
+import { nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import type { IndexOrigin } from '../../../shared/replicated/consul/indexes.ts';
+import { hasNoAddress } from '../../../shared/replicated/consul/meta.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import { concatenating } from '../encoding.ts';
 import {
   type CatalogEntry,

@@ -1,7 +1,7 @@
 import { andThen } from '../../../shared/base/eventually.ts';
 import { dnsQueryPath, onlyPassingHeader } from '../../../shared/listeners/agent-protocol.ts';
 import { encodeResponse, readQuery } from '../../../shared/listeners/dns-packets.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { queryOf } from '../http/requests.ts';
 import type { ServedRoute } from '../http/route.ts';

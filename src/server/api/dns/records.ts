@@ -2,13 +2,13 @@ import { isIP } from 'node:net';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { parseHost, type ServiceName } from '../../../shared/listeners/dns-names.ts';
 import { encodeNameless, type NamelessAnswer } from '../../../shared/listeners/dns-packets.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import { nodeOf } from '../../../shared/model/consul/shown-service.ts';
-import { endpointOf } from '../../../shared/model/endpoints.ts';
-import { maxWeight } from '../../../shared/model/maintenance.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
-import { isHosted } from '../../../shared/model/owners.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { hasLeaderLabel, selectorOfName } from '../../../shared/model/selector/selector.ts';
+import { nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import { endpointOf } from '../../../shared/replicated/endpoints.ts';
+import { maxWeight } from '../../../shared/replicated/maintenance.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import { isHosted } from '../../../shared/replicated/owners.ts';
 import { type DnsTarget, findingTargets, hostForType, hostOf } from './targets.ts';
 
 /** The records of a name; `null` if the name does not exist. */

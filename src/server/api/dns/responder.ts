@@ -2,9 +2,9 @@ import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { type Name, parseHost, parseName, reversedAddress, zones } from '../../../shared/listeners/dns-names.ts';
 import { encodeNameless, encodeRecord, type Query, type Response } from '../../../shared/listeners/dns-packets.ts';
-import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { keyOfNode } from '../../../shared/model/compat.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
+import { keyOfNode } from '../../../shared/replicated/consul/compat.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 import {

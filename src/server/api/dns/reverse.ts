@@ -3,9 +3,10 @@
 import { isIP } from 'node:net';
 import { isLoopback } from '../../../shared/base/loopback.ts';
 import { longStep, slice } from '../../../shared/base/slices.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import { nodeOf, shownService } from '../../../shared/model/consul/shown-service.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { shownService } from '../../../shared/model/consul/shown-service.ts';
+import { nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import { hostOf } from './targets.ts';
 
 /** Estimated memory of an address and its name. */

@@ -3,14 +3,7 @@ import { isLoopback } from '../../../shared/base/loopback.ts';
 import { plainAddress } from '../../../shared/base/networks.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { hostInRegion, parseHost, type ServiceName } from '../../../shared/listeners/dns-names.ts';
-import { hasNoAddress } from '../../../shared/model/consul/meta.ts';
-import { nodeOf, type ShownService, shownService } from '../../../shared/model/consul/shown-service.ts';
-import { type Endpoint, endpointsOf } from '../../../shared/model/endpoints.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { defaultWeight, maxWeight } from '../../../shared/model/maintenance.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { nearestDatacenter } from '../../../shared/model/regions/datacenters.ts';
+import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { nearestInstances } from '../../../shared/model/regions/nearest.ts';
 import {
@@ -21,7 +14,16 @@ import {
   matcherOf,
   selectorOfName,
 } from '../../../shared/model/selector/selector.ts';
-import { type Choice, choiceOf, conditionOf, never, traffic } from '../../../shared/model/traffic.ts';
+import { type Choice, choiceOf, never, traffic } from '../../../shared/model/traffic.ts';
+import { conditionOf } from '../../../shared/replicated/conditions.ts';
+import { nodeOf, type ShownService } from '../../../shared/replicated/consul/compat.ts';
+import { hasNoAddress } from '../../../shared/replicated/consul/meta.ts';
+import { nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
+import { type Endpoint, endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { defaultWeight, maxWeight } from '../../../shared/replicated/maintenance.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 
 /** Where a name sends its clients. */
 export interface DnsTarget extends Endpoint {

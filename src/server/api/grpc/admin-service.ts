@@ -1,4 +1,4 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { type Operation, operations } from '../operations.ts';
 import { type Translation, type Translations, unary } from './calls.ts';
 

@@ -2,8 +2,8 @@ import { status as grpcStatus, type MethodDefinition, type ServiceDefinition } f
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { toTrailer } from '../../../shared/grpc-messages/error-detail.ts';
 import type { FilterMessage } from '../../../shared/grpc-messages/query-messages.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { maxServices } from '../../../shared/model/queries/query-schemas.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Arrival } from '../authorized-call.ts';
 import { Call } from '../call.ts';
 import { statusOf } from '../error-table.ts';

@@ -1,6 +1,6 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
 import type { FilterParameter } from '../../../shared/model/queries/query-parameters.ts';
-import { shortened } from '../../../shared/model/validation/json-values.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { shortened } from '../../../shared/replicated/validation/json-values.ts';
 
 /** Maps REST query parameters to the fields of the gRPC messages. Parameters that are not listed have the same name. */
 const fieldOfParameter: Readonly<

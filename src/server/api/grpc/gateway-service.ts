@@ -5,10 +5,10 @@ import type {
 } from '../../../shared/grpc-messages/gateway-messages.ts';
 import { listEntryCounter } from '../../../shared/grpc-messages/list-entries.ts';
 import { toQueryResponse } from '../../../shared/grpc-messages/query-messages.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { maxDelayedLeasesPerCall, maxLookupsPerCall } from '../../../shared/model/gateway.ts';
 import { parseConsistency } from '../../../shared/model/queries/queries.ts';
-import { parseName } from '../../../shared/model/validation/validation.ts';
+import { parseName } from '../../../shared/model/validation/instance-requests.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { operations } from '../operations.ts';
 import { refuseLongLists, type Translations, unary } from './calls.ts';
 import { encodedPage } from './record-bytes.ts';

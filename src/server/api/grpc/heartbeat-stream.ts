@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { type ErrorDetail, toErrorDetail } from '../../../shared/grpc-messages/error-detail.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { HeartbeatsResult, HeartbeatTarget } from '../../../shared/model/records.ts';
+import type { HeartbeatsResult } from '../../../shared/model/results.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { HeartbeatTarget } from '../../../shared/replicated/records.ts';
 import { memoryOfBody } from '../admission/body-memory.ts';
 import { Call } from '../call.ts';
 import { operations } from '../operations.ts';

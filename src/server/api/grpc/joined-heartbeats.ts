@@ -1,5 +1,6 @@
-import type { HeartbeatFailure, HeartbeatsResult, HeartbeatTarget } from '../../../shared/model/records.ts';
-import { parseHeartbeatTargets } from '../../../shared/model/validation/validation.ts';
+import type { HeartbeatFailure, HeartbeatsResult } from '../../../shared/model/results.ts';
+import { parseHeartbeatTargets } from '../../../shared/model/validation/instance-requests.ts';
+import type { HeartbeatTarget } from '../../../shared/replicated/records.ts';
 
 type Batch = readonly HeartbeatTarget[];
 

@@ -6,9 +6,9 @@ import {
 } from '../../../shared/grpc-messages/locks.ts';
 import { messageOf } from '../../../shared/grpc-messages/protocol.ts';
 import { parseLocksQuery, waitSeconds } from '../../../shared/model/locks/lock-requests.ts';
-import type { ClaimRecord } from '../../../shared/model/locks/locks.ts';
 import { parseConsistency } from '../../../shared/model/queries/queries.ts';
-import { parseWith } from '../../../shared/model/validation/validation.ts';
+import type { ClaimRecord } from '../../../shared/replicated/locks/locks.ts';
+import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import { type Operation, operations } from '../operations.ts';
 import { plain, type Translation, type Translations, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';

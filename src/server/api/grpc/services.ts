@@ -27,7 +27,6 @@ import {
 } from '../../../shared/grpc-messages/query-messages.ts';
 import { fromUpdateRequest, type UpdateRequest } from '../../../shared/grpc-messages/update-messages.ts';
 import type { WhyRequest } from '../../../shared/grpc-messages/why-messages.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   parseCapabilityQuery,
   parseCatalogQuery,
@@ -40,9 +39,10 @@ import {
   parseWhyQuery,
 } from '../../../shared/model/queries/queries.ts';
 import { parametersOf } from '../../../shared/model/queries/query-parameters.ts';
-import type { Registration } from '../../../shared/model/records.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
-import { parseName } from '../../../shared/model/validation/validation.ts';
+import { parseName } from '../../../shared/model/validation/instance-requests.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Freshness } from '../call.ts';
 import { checkBatchLength } from '../heartbeats.ts';
 import { operations } from '../operations.ts';

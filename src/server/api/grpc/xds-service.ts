@@ -1,5 +1,5 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';
 import { type DiscoveryRequest, XdsMessages } from '../xds/messages.ts';

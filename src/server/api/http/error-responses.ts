@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import { headTooLongMessage } from '../../../shared/listeners/request-head.ts';
-import { type ErrorCode, RegistryError } from '../../../shared/model/errors.ts';
+import { type ErrorCode, RegistryError } from '../../../shared/replicated/errors.ts';
 import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../error-table.ts';
 import { requestIdFrom } from '../request-id.ts';
 import { closedText, retryText } from './event-text.ts';

@@ -1,6 +1,6 @@
 import { memoize } from '../../../shared/base/memoize.ts';
 import type { StreamedEvent } from '../../../shared/model/queries/grouped-watch.ts';
-import type { ChangeEvent } from '../../../shared/model/records.ts';
+import type { ChangeEvent } from '../../../shared/model/results.ts';
 
 /**
  * Tells an EventSource to reconnect after a random 1 to 5 s, so that the watchers of a stopped member do not all return

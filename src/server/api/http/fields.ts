@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { optional, type Raw } from '../../../shared/model/queries/queries.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { type ShownField, shownFields } from '../../../shared/model/stored/fields.ts';
-import { parseWith } from '../../../shared/model/validation/validation.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { type ShownField, shownFields } from '../../../shared/replicated/stored/fields.ts';
+import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import type { ElementJson } from '../encoding.ts';
 import { recordsJson } from '../record-json.ts';
 import { fieldsSchema } from '../rest/contract/record-fields.ts';

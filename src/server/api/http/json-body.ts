@@ -1,6 +1,6 @@
 import { mistakePosition } from '../../../shared/base/text/json-text.ts';
 import { placeIn } from '../../../shared/base/text/saved-text.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 
 /**
  * Parses a request body as JSON. Returns `undefined` for an empty body, which is valid for a heartbeat.

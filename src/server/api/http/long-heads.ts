@@ -7,7 +7,7 @@ import {
   maxHeadBytes,
   maxPlainHeadBytes,
 } from '../../../shared/listeners/request-head.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Held } from '../admission/held-memory.ts';
 import { errorBody } from '../error-table.ts';
 import { requestIdFrom } from '../request-id.ts';

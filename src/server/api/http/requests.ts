@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { maxPlainHeadBytes } from '../../../shared/listeners/request-head.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { optional, parseConsistency, parseLongPoll } from '../../../shared/model/queries/queries.ts';
-import { leaseId } from '../../../shared/model/validation/registration-schemas.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { leaseId } from '../../../shared/replicated/validation/registration-schemas.ts';
 import type { Freshness } from '../call.ts';
 import type { RestRequest } from './route.ts';
 

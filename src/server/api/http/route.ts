@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import type { HostCheck } from '../../../shared/listeners/host-check.ts';
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Call } from '../call.ts';
 import type { ApiEndpoint } from '../rest/contract/endpoint.ts';
 

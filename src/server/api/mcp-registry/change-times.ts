@@ -1,6 +1,6 @@
-import { isFurther } from '../../../shared/model/environment-names.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 

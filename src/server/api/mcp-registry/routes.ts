@@ -1,10 +1,10 @@
 import semver from 'semver';
 import { z } from 'zod';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { defaultLimit, optional } from '../../../shared/model/queries/queries.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { retryAfterSeconds, statusOf } from '../error-table.ts';
 import { pathParameter, queryOf } from '../http/requests.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';

@@ -5,9 +5,10 @@
 
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { InstanceRecord, WatchedRecord } from '../../../shared/model/records.ts';
+import type { WatchedRecord } from '../../../shared/model/results.ts';
 import type { CapabilityQuery } from '../../../shared/model/service.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { searchedTextOf } from '../../../shared/search/searched-text.ts';
 import { fitOf, weightedTermsOf } from '../../../shared/search/terms.ts';

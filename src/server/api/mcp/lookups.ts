@@ -3,16 +3,17 @@
  * time, so the tools run their reads one after another.
  */
 
-import { nearestName } from '../../../shared/base/text/nearest-name.ts';
-import { unlessBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import { allEnvironments, isFurther } from '../../../shared/model/environment-names.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { cursorAfter } from '../../../shared/model/queries/cursor.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter, ServiceSummary } from '../../../shared/model/service.ts';
-import { maxIdCharacters } from '../../../shared/model/validation/registration-schemas.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
+import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
+import { allEnvironments, isFurther } from '../../../shared/replicated/environment-names.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
+import { maxIdCharacters } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { operations } from '../operations.ts';
 import type { McpReader } from './reader.ts';
 

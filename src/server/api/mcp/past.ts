@@ -1,12 +1,12 @@
 /** This file shapes what an agent sees of the history: changes, events of the registry itself, and explanations. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterEvent } from '../../../shared/model/causes/cluster-events.ts';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
-import { defaultWeight } from '../../../shared/model/maintenance.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
 import { cut, cutName, failingCheckOf, listOf, type ToolOutput } from './results.ts';
 
 /** The registry's own sentences quote texts of clients, so they are cut too. This limit leaves them whole. */

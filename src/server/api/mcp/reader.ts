@@ -1,4 +1,4 @@
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Call } from '../call.ts';
 
 /** How MCP reads the registry: through the call of a request in a member, and through a client in `chora-manifest mcp`. */

@@ -1,10 +1,11 @@
 /** This file tells an agent about the copies of other regions (docs/regions.md). */
 
 import type { Eventually } from '../../../shared/base/eventually.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter, ReadResponse } from '../../../shared/model/service.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import type { ReadResponse } from '../../../shared/model/service.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/replicated/datacenters.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { operations } from '../operations.ts';
 import type { McpReader } from './reader.ts';
 import { listOf, maxItems, type ToolOutput } from './results.ts';

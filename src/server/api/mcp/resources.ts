@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import type { WatchEvent } from '../../../shared/model/records.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import type { WatchEvent } from '../../../shared/model/results.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 
 const prefix = 'manifest://services/';
 

@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isLoopback } from '../../../shared/base/loopback.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { sendError } from '../http/error-responses.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -8,9 +8,9 @@ import {
 } from '@modelcontextprotocol/server';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { visibleLine } from '../../../shared/base/text/printable.ts';
-import { isBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
-import type { RegistryError } from '../../../shared/model/errors.ts';
+import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { parseCatalogQuery } from '../../../shared/model/queries/queries.ts';
+import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import { operations } from '../operations.ts';
 import { likeCatalog, oneOfEachService } from './lookups.ts';
 import type { McpReader } from './reader.ts';

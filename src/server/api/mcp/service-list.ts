@@ -1,15 +1,18 @@
 /** This file builds the pages of `list_services`: first the services with a problem, then the others, each part by name. */
 
-import { unlessBeyondReadLimit } from '../../../shared/model/access/read-limits.ts';
+import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { isNotChecked } from '../../../shared/model/checks/not-checked.ts';
-import type { ServiceHealth } from '../../../shared/model/dependencies.ts';
 import type { ProblemKind } from '../../../shared/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../../shared/model/queries/cursor.ts';
-import type { InstanceRecord, Metadata } from '../../../shared/model/records.ts';
-import { localDatacenter } from '../../../shared/model/regions/datacenters.ts';
-import type { CatalogQuery, InstanceFilter } from '../../../shared/model/service.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
 import { serves, type Verdict } from '../../../shared/model/verdict.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { localDatacenter } from '../../../shared/replicated/datacenters.ts';
+import type {
+  CatalogQuery,
+  InstanceFilter,
+  ServiceHealth,
+} from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord, Metadata } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, likeCatalog, oneOfEachService, summariesOf } from './lookups.ts';

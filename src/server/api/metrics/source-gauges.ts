@@ -1,5 +1,5 @@
 import { Gauge, type Registry } from 'prom-client';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 
 type Gauges = readonly (readonly [name: string, help: string, valueIn: (source: SourceRecord) => number])[];
 

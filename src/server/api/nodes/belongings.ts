@@ -1,15 +1,16 @@
 /** Finds what goes with a node when it is removed. The names of nodes are in lower case here. */
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
-import { owningNodeOf, owningNodeOfSession } from '../../../shared/model/access/node-limits.ts';
-import type { CompatService, ListingView } from '../../../shared/model/compat.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Session } from '../../../shared/model/keys/sessions.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { isExternal, standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import { isHosted } from '../../../shared/model/owners.ts';
+import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { isExternal } from '../../../shared/model/nodes/node-records.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { standingOf } from '../../../shared/model/traffic.ts';
+import { owningNodeOf, owningNodeOfSession } from '../../../shared/replicated/access/node-limits.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Session } from '../../../shared/replicated/keys/sessions.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import { isHosted } from '../../../shared/replicated/owners.ts';
 import type { Services } from '../operation-context.ts';
 
 /** The node's own instance comes last, so that the node stays listed if its removal is interrupted. */

@@ -1,27 +1,27 @@
 /** The operations with which a node gets its token, and loses it again. */
 
 import { randomBytes } from 'node:crypto';
-import type { AuditNote } from '../../../shared/model/access/audit.ts';
 import { invitationTarget } from '../../../shared/model/access/invitations.ts';
 import {
   type CreatedNodeInvitation,
   enrolmentActorOf,
-  invitationIdOf,
   type NodeInvitationRecord,
   nodeInvitationPrefix,
   unknownInvitationText,
   withoutPin,
-} from '../../../shared/model/access/node-invitations.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { isHosted } from '../../../shared/model/owners.ts';
+} from '../../../shared/model/access/node-invitation-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { isTokenOfNode } from '../../../shared/model/tokens.ts';
+import type { AuditNote } from '../../../shared/replicated/access/audit.ts';
+import { invitationIdOf } from '../../../shared/replicated/access/node-invitations.ts';
+import { isTokenOfNode } from '../../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { isHosted } from '../../../shared/replicated/owners.ts';
 import {
   enrolmentRequest,
   nodeName,
   parseNodeInvitationRequest,
-} from '../../../shared/model/validation/node-invitation-request.ts';
-import { parseRequest, tokenName } from '../../../shared/model/validation/token-request.ts';
+} from '../../../shared/replicated/validation/node-invitation-request.ts';
+import { parseRequest, tokenName } from '../../../shared/replicated/validation/token-request.ts';
 import { auditResultOf } from '../access/audit-trail.ts';
 import { actorOf } from '../access/identity.ts';
 import { adminTokenOf, hashOf, pinOf } from '../access/secrets.ts';

@@ -1,14 +1,15 @@
 /** Begins the maintenance that a host agent has asked for, under the guard of `min_up`. */
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
-import { hiddenInstance } from '../../../shared/model/access/read-limits.ts';
-import { asReason } from '../../../shared/model/causes/reasons.ts';
-import { type CompatService, keyOfNode, type ListingView } from '../../../shared/model/compat.ts';
-import { environmentOf, minimumOf } from '../../../shared/model/drains/guard.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import type { Environment, Registration } from '../../../shared/model/records.ts';
+import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
+import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
 import type { ServedOptions, ServedRegistry } from '../../../shared/model/service.ts';
+import { asReason } from '../../../shared/replicated/causes/reasons.ts';
+import { keyOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { environmentOf, minimumOf } from '../../../shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { Environment, Registration } from '../../../shared/replicated/records.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import type { Permissions } from '../operation-context.ts';
 

@@ -1,10 +1,11 @@
-import { type CompatService, keyOfNodeInstance } from '../../../shared/model/compat.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
+import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
 import type { HostedInstance } from '../../../shared/model/nodes/hosted.ts';
-import { claimOf, isHolderOf } from '../../../shared/model/nodes/name-claims.ts';
-import { silentSince } from '../../../shared/model/nodes/nodes.ts';
 import type { ServedOptions, ServedRegistry } from '../../../shared/model/service.ts';
+import { keyOfNodeInstance } from '../../../shared/replicated/consul/compat.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { claimOf, isHolderOf } from '../../../shared/replicated/nodes/name-claims.ts';
+import { silentSince } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import type { Identity } from '../access/identity.ts';
 

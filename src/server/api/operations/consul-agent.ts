@@ -4,26 +4,26 @@ import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../.
 import { isRegisteredAs, toHostedRegistration } from '../../../shared/consul/hosted-registration.ts';
 import { toDefinition, toRegistration } from '../../../shared/consul/mapping.ts';
 import { nodeView } from '../../../shared/consul/node-view.ts';
-import { crossingOf, outsideEnvironments } from '../../../shared/model/access/environments.ts';
-import { refusalOutsideNode } from '../../../shared/model/access/node-limits.ts';
-import { hiddenInstance } from '../../../shared/model/access/read-limits.ts';
-import { asOutput, type CheckResult, maxChecks } from '../../../shared/model/checks/checks.ts';
-import { type CompatService, consulKey } from '../../../shared/model/compat.ts';
-import { environmentIn } from '../../../shared/model/consul/meta.ts';
-import {
-  displacesPreview,
-  environmentRefusalError,
-  refusalOfMove,
-} from '../../../shared/model/environment-refusals.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
+import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
+import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
+import { asOutput } from '../../../shared/model/checks/probe-results.ts';
+import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
+import { environmentRefusalError, outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../shared/model/nodes/hosted.ts';
-import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
-import { isHosted, refuseHosted } from '../../../shared/model/owners.ts';
-import type { Registration } from '../../../shared/model/records.ts';
-import type { InstanceKey, ServedOptions } from '../../../shared/model/service.ts';
+import type { ServedOptions } from '../../../shared/model/service.ts';
 import { ownedBySource } from '../../../shared/model/sources/source-errors.ts';
-import { isInMaintenance } from '../../../shared/model/traffic.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { type CheckResult, maxChecks } from '../../../shared/replicated/checks/checks.ts';
+import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
+import { consulKey } from '../../../shared/replicated/consul/compat.ts';
+import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
+import { displacesPreview, refusalOfMove } from '../../../shared/replicated/environment-refusals.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
+import { isHosted, refuseHosted } from '../../../shared/replicated/owners.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { isHidden } from '../access/hidden-instances.ts';
 import { renewOne } from '../heartbeats.ts';
 import { instancesOfNode, isUpWithoutAgent } from '../nodes/belongings.ts';

@@ -1,17 +1,12 @@
 /** This file has the work of the operations on keys, which is mostly to check the caller's rights. */
 
-import { folderDeletion } from '../../../shared/model/access/audit.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import type {
-  FoundKeys,
-  KeyOperation,
-  KeyService,
-  KeysQuery,
-  TransactionResult,
-} from '../../../shared/model/keys/keys.ts';
-import { isOnTree, isWrite } from '../../../shared/model/keys/transactions.ts';
+import type { FoundKeys, KeyService, TransactionResult } from '../../../shared/model/keys/key-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import { folderDeletion } from '../../../shared/replicated/access/audit.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { KeyOperation, KeysQuery } from '../../../shared/replicated/keys/keys.ts';
+import { isOnTree, isWrite } from '../../../shared/replicated/keys/transactions.ts';
 import type { Identity } from '../access/identity.ts';
 import { noticeSharedKeys } from '../access/shared-keys.ts';
 import { asRegistryError } from '../error-table.ts';

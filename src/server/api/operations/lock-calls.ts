@@ -1,6 +1,7 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { ClaimRecord, LockRecord, LockService } from '../../../shared/model/locks/locks.ts';
+import type { LockService } from '../../../shared/model/locks/lock-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { ClaimRecord, LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { nameIn } from '../access/grants.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { stopping } from '../stopping.ts';

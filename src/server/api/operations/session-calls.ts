@@ -3,22 +3,18 @@
 import { randomUUID } from 'node:crypto';
 import { nodeView } from '../../../shared/consul/node-view.ts';
 import { parseTerms, type SessionBody } from '../../../shared/consul/session-body.ts';
-import { crossingToSession, outsideNode } from '../../../shared/model/access/node-limits.ts';
-import { type CompatService, consulKey } from '../../../shared/model/compat.ts';
-import { nodeOf } from '../../../shared/model/consul/shown-service.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { outsideNode } from '../../../shared/model/access/node-errors.ts';
+import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import type { KeyOperation } from '../../../shared/model/keys/keys.ts';
-import type {
-  FoundSessions,
-  Session,
-  SessionCheck,
-  SessionGuard,
-  SessionService,
-} from '../../../shared/model/keys/sessions.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
+import type { FoundSessions, SessionGuard, SessionService } from '../../../shared/model/keys/session-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
+import { crossingToSession } from '../../../shared/replicated/access/node-limits.ts';
+import { consulKey, nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { KeyOperation } from '../../../shared/replicated/keys/keys.ts';
+import type { Session, SessionCheck } from '../../../shared/replicated/keys/sessions.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
 import { creatorOf } from '../access/identity.ts';
 import type { CompatOptions } from '../api-options.ts';
 import { findNode, refuseSessionOfRival } from '../nodes/node-names.ts';

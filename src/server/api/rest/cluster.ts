@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
 import type { HealthReport } from '../../../shared/model/service.ts';
-import { parseName } from '../../../shared/model/validation/validation.ts';
+import { parseName } from '../../../shared/model/validation/instance-requests.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -2,7 +2,7 @@ import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
 import { findingGraphWith } from '../../../shared/model/preview-graph.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
-import { parseName } from '../../../shared/model/validation/validation.ts';
+import { parseName } from '../../../shared/model/validation/instance-requests.ts';
 import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';

@@ -1,8 +1,8 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { parseInstanceFilter } from '../../../shared/model/queries/queries.ts';
 import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
 import type { InstancePage, ListQuery, ReadResponse } from '../../../shared/model/service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { freshnessOf, queryOf } from '../http/requests.ts';
 import { type RestRequest, type Route, route } from '../http/route.ts';
 import { ListInPieces } from '../http/sliced-json.ts';

@@ -1,7 +1,8 @@
 import type { Eventually } from '../../../shared/base/eventually.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
-import type { InstanceFilter, InstancePage, ListQuery, ReadResponse } from '../../../shared/model/service.ts';
+import type { InstancePage, ListQuery, ReadResponse } from '../../../shared/model/service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 
 /**
  * Reads all pages of a list. Each instance that is registered the whole time is returned once. No page is older than the

@@ -1,6 +1,6 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
 import { knownClaimState, parseLocksQuery } from '../../../shared/model/locks/lock-requests.ts';
 import { optional, parseConsistency, single } from '../../../shared/model/queries/queries.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,5 +1,4 @@
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import {
   longPollParameters,
   parseCapabilityQuery,
@@ -11,11 +10,13 @@ import {
   parseWhyQuery,
   single,
 } from '../../../shared/model/queries/queries.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { regionsPhraseOf } from '../../../shared/model/regions/datacenters.ts';
-import type { InstanceFilter, ReadResponse } from '../../../shared/model/service.ts';
-import { parseInstanceId, parseName } from '../../../shared/model/validation/validation.ts';
+import type { ReadResponse } from '../../../shared/model/service.ts';
+import { parseInstanceId, parseName } from '../../../shared/model/validation/instance-requests.ts';
 import { type Verdict, verdictsOf } from '../../../shared/model/verdict.ts';
+import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';

@@ -10,7 +10,7 @@ import fastify, {
 import { asSparse } from '../../../shared/base/sparse-objects.ts';
 import type { HostCheck } from '../../../shared/listeners/host-check.ts';
 import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';

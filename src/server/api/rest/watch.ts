@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../../shared/model/queries/grouped-watch.ts';
 import { parseConsistency, parseWatchQuery } from '../../../shared/model/queries/queries.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { errorBody } from '../error-table.ts';
 import { EventStream } from '../http/event-stream.ts';
 import { aheadText, closedText, eventText, retryText } from '../http/event-text.ts';

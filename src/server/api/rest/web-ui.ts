@@ -3,7 +3,7 @@ import { extname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { manualPath, manualReferences } from '../../../shared/base/text/manual-pages.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { compressOnce } from '../http/compression.ts';
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 

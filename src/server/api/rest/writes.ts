@@ -1,4 +1,4 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
 import {
   parseTarget,

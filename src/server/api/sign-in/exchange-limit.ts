@@ -1,4 +1,4 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 
 const windowMs = 10_000;
 const maxPerAddress = 20;

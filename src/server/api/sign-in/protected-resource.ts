@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import type { ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { safeParse } from '../../../shared/model/validation/safe-parse.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { safeParse } from '../../../shared/replicated/validation/safe-parse.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { RestRequest, ServedRoute } from '../http/route.ts';
 import type { Operation } from '../operations.ts';

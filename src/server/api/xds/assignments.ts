@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../../../shared/base/slices.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
-import { foundingTimeMs, revisionOfIndex } from '../../../shared/model/consul/indexes.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { hasLeaderLabel, selectorOfName } from '../../../shared/model/selector/selector.ts';
 import type { Following } from '../../../shared/model/xds/following.ts';
+import { foundingTimeMs, revisionOfIndex } from '../../../shared/replicated/consul/indexes.ts';
 import type { ApiMetrics } from '../metrics/api-metrics.ts';
 import { findingCandidates, grouping, type XdsCandidate } from './groups.ts';
 import { Isolation } from './isolation.ts';

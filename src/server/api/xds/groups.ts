@@ -1,12 +1,13 @@
 import { type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
-import { type Endpoint, endpointText } from '../../../shared/model/endpoints.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { defaultWeight } from '../../../shared/model/maintenance.ts';
 import { preferenceOf } from '../../../shared/model/regions/nearest.ts';
 import type { Matcher } from '../../../shared/model/selector/selector.ts';
-import { type Choice, choiceOf, conditionOf, never, traffic } from '../../../shared/model/traffic.ts';
+import { type Choice, choiceOf, never, traffic } from '../../../shared/model/traffic.ts';
 import { xdsEndpointOf } from '../../../shared/model/xds/endpoint.ts';
 import { zoneOf } from '../../../shared/model/zone.ts';
+import { conditionOf } from '../../../shared/replicated/conditions.ts';
+import { type Endpoint, endpointText } from '../../../shared/replicated/endpoints.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
 
 /** An address that may get calls. */
 export interface XdsCandidate extends Endpoint {

@@ -1,7 +1,4 @@
 import { nativeName } from '../../../shared/model/consul/native-names.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import type { Environment, Registration } from '../../../shared/model/records.ts';
-import { allDatacenters } from '../../../shared/model/regions/datacenters.ts';
 import { isPeerRegion, listedDatacenter } from '../../../shared/model/regions/listed-regions.ts';
 import {
   electionsAmong,
@@ -11,6 +8,9 @@ import {
   selectorOfName,
 } from '../../../shared/model/selector/selector.ts';
 import { isXdsLabel } from '../../../shared/model/xds/label.ts';
+import { allDatacenters } from '../../../shared/replicated/datacenters.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { Environment, Registration } from '../../../shared/replicated/records.ts';
 
 /** What a client asks for when it dials `xds:///LABELS.SERVICE`. Envoy can add an interface, as in `web#REST`. */
 export interface XdsName {

@@ -6,12 +6,12 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/model/advice/sentences.ts';
 import type { XdsOmission } from '../../../shared/model/advice/xds-omissions.ts';
-import { endpointsOf } from '../../../shared/model/endpoints.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
 import { type Matcher, selectorOfName } from '../../../shared/model/selector/selector.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
 import { type XdsObstacle, xdsObstacleOf } from '../../../shared/model/xds/endpoint.ts';
 import type { Following } from '../../../shared/model/xds/following.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import { withInterface, type XdsName } from './names.ts';
 
 /** Why the instances that a client may see give it no endpoint. */

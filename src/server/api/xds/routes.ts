@@ -1,6 +1,6 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { slice } from '../../../shared/base/slices.ts';
-import type { ListingView } from '../../../shared/model/compat.ts';
+import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { selectorOfName } from '../../../shared/model/selector/selector.ts';
 import { type CallPolicy, commonPolicy, policyIn } from '../../../shared/model/xds/call-policy.ts';
 import { xdsEndpointOf } from '../../../shared/model/xds/endpoint.ts';

@@ -21,8 +21,8 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/model/advice/sentences.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
 import type { Following } from '../../../shared/model/xds/following.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Call } from '../call.ts';
 import type { ApiMetrics, XdsResourceType } from '../metrics/api-metrics.ts';
 import { operations } from '../operations.ts';

@@ -1,8 +1,13 @@
 import { z } from 'zod';
 import { isLoopback } from '../../../shared/base/loopback.ts';
-import { environmentProblem, isEnvironmentPattern, longName } from '../../../shared/model/environment-names.ts';
-import { nodeNames } from '../../../shared/model/nodes/nodes.ts';
-import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../../shared/model/validation/token-request.ts';
+import { environmentProblem, isEnvironmentPattern, longName } from '../../../shared/replicated/environment-names.ts';
+import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
+import {
+  keyPrefix,
+  maxPatterns,
+  namePattern,
+  sourcePattern,
+} from '../../../shared/replicated/validation/token-request.ts';
 import {
   type ClaimPattern,
   conditionsOf,

@@ -1,4 +1,4 @@
-import { anonymousRights } from '../../../shared/model/tokens.ts';
+import { anonymousRights } from '../../../shared/model/access/token-service.ts';
 import * as schema from '../option-schemas.ts';
 import type { OptionSpec } from '../option-spec.ts';
 import { jwtIssuers } from './jwt-issuers.ts';

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import type { ClientHttp2Stream, OutgoingHttpHeaders } from 'node:http2';
 import type { Logger } from 'pino';
 import { type CaSource, caIn } from '../../../client/calls/member.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { MemberSession } from './member-session.ts';
 
 export interface MemberChoiceOptions {

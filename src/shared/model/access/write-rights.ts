@@ -1,7 +1,8 @@
 /** Says what a caller may change. Members and host agents apply the same rules. */
 
-import { standsForNodes } from '../nodes/nodes.ts';
-import { type IdentityRecord, matchesPattern, type Rights } from '../tokens.ts';
+import { matchesPattern, type Rights } from '../../replicated/access/tokens.ts';
+import { standsForNodes } from '../../replicated/nodes/nodes.ts';
+import type { IdentityRecord } from './token-service.ts';
 
 type WriteRights = Pick<IdentityRecord, 'admin' | 'write' | 'environments' | 'grants' | 'node'>;
 

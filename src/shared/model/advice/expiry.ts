@@ -1,4 +1,4 @@
-import type { StoredToken } from '../tokens.ts';
+import type { StoredToken } from '../../replicated/access/tokens.ts';
 import type { Finding } from './findings.ts';
 import { finding } from './sentences.ts';
 

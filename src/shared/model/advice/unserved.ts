@@ -1,5 +1,6 @@
+import type { TrafficState } from '../../replicated/conditions.ts';
 import type { Unserved } from '../overview.ts';
-import { interfaceNames, type TrafficInterface, type TrafficState } from '../traffic.ts';
+import { interfaceNames, type TrafficInterface } from '../traffic.ts';
 
 /**
  * The words for why an instance gets no traffic. `up` is a reason only if the interface needs a port and the instance

@@ -3,7 +3,7 @@
  * makes no log entry, and never changes the status or the traffic of an instance.
  */
 
-import type { Environment } from '../records.ts';
+import type { Environment } from '../../replicated/records.ts';
 
 /** A caller sends at most one report in this time. */
 export const reportEveryMs = 10_000;

@@ -1,4 +1,4 @@
-import type { Instance } from '../machine.ts';
+import type { Instance } from '../../replicated/machine.ts';
 
 /**
  * Heartbeats from one address that a member refused. Anybody can send such a heartbeat, so it is

@@ -1,4 +1,4 @@
-import type { Environment } from '../records.ts';
+import type { Environment } from '../../replicated/records.ts';
 
 /** The kinds of facts about a service, in the order in which reports state them. */
 export const serviceFactKinds = [

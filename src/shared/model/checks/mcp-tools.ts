@@ -1,4 +1,4 @@
-import type { Check } from './checks.ts';
+import type { Check } from '../../replicated/checks/checks.ts';
 import type { McpTool } from './mcp-findings.ts';
 
 /** The largest record that an `mcp` check produces. It leaves 2 KiB free for the instance's own updates. */

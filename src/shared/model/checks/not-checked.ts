@@ -3,9 +3,9 @@
  * ended, and every report calls it "not checked". This never changes a status (docs/why.md).
  */
 
-import { agentCheckId, standsForNodes } from '../nodes/nodes.ts';
-import type { InstanceRecord } from '../records.ts';
-import { type CheckRecord, needsHeartbeats } from './checks.ts';
+import { type CheckRecord, needsHeartbeats } from '../../replicated/checks/checks.ts';
+import { agentCheckId, standsForNodes } from '../../replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../replicated/records.ts';
 
 export const notChecked = 'not checked';
 

@@ -1,5 +1,6 @@
-import type { Endpoint } from '../endpoints.ts';
-import type { Check, CheckOrigin, ProbeResult } from './checks.ts';
+import type { Check, CheckOrigin } from '../../replicated/checks/checks.ts';
+import type { Endpoint } from '../../replicated/endpoints.ts';
+import type { ProbeResult } from './probe-results.ts';
 
 /** The client that registered a check, from the view of the member that probes the check. */
 export interface Registrant extends Omit<CheckOrigin, 'member'> {

@@ -1,4 +1,4 @@
-import type { Check, CheckResult } from './checks.ts';
+import type { Check, CheckResult } from '../../replicated/checks/checks.ts';
 
 /**
  * Counts the failures and successes of one check in a row, and applies the check's thresholds as Consul does. The counts are

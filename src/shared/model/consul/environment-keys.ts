@@ -1,8 +1,8 @@
 /** Recognises the keys with which people mean to set an environment, and that set none. Nothing is refused for them. */
 
-import { nearestName } from '../../base/text/nearest-name.ts';
-import { parseEnvironment } from '../environment-names.ts';
-import { environmentIn, environmentKey } from './meta.ts';
+import { environmentIn, environmentKey } from '../../replicated/consul/meta.ts';
+import { parseEnvironment } from '../../replicated/environment-names.ts';
+import { nearestName } from '../../replicated/validation/nearest-name.ts';
 
 type Meta = Readonly<Record<string, string>>;
 

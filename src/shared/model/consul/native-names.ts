@@ -1,5 +1,5 @@
-import { createHash } from 'node:crypto';
-import { maxNameCharacters } from '../validation/registration-schemas.ts';
+import { hashOf } from '../../replicated/consul/node-instance-key.ts';
+import { maxNameCharacters } from '../../replicated/validation/registration-schemas.ts';
 
 /** The name under which native clients find a service of Consul. Different names, such as `a_b` and `a.b`, can map to the same one. */
 export function nativeName(name: string): string {
@@ -28,8 +28,4 @@ export function nativeNamesOf(name: string): readonly string[] {
 /** The id of a service of Consul is unique only on its agent, so the native id ends with a hash of both. */
 export function nativeId(agent: string, id: string): string {
   return `${id.replace(/[^a-zA-Z0-9-]/g, '-').slice(0, 100)}-${hashOf(`${agent} ${id}`)}`;
-}
-
-export function hashOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }

@@ -1,19 +1,7 @@
-import type { ConsulService } from '../compat.ts';
-import { endpointsOf } from '../endpoints.ts';
-import type { Instance } from '../machine.ts';
-import { defaultWeight, inService, maxWeight } from '../maintenance.ts';
-
-export type ShownService = Omit<ConsulService, 'agent' | 'checks'>;
-
-export interface ShownNode {
-  readonly name: string;
-  readonly address: string;
-}
-
-/** Only a service from `catalog/register` names its node. For any other service, its address stands for the node. */
-export function nodeOf({ address, others }: ShownService): ShownNode {
-  return (others.Node as ShownNode | undefined) ?? { name: address, address };
-}
+import type { ShownService } from '../../replicated/consul/compat.ts';
+import { endpointsOf } from '../../replicated/endpoints.ts';
+import type { Instance } from '../../replicated/machine.ts';
+import { defaultWeight, inService, maxWeight } from '../../replicated/maintenance.ts';
 
 /** Returns an instance as Consul's API and DNS show it, or `null` for a native instance without a host and a port. */
 export function shownService({ registration, maintenance = inService }: Instance): ShownService | null {

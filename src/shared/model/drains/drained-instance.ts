@@ -1,10 +1,10 @@
 /** How the reports describe a drained instance, and when its restart is overdue. */
 
-import type { Instance } from '../machine.ts';
-import { holdersOf, type StoredMaintenance } from '../maintenance.ts';
-import { instanceLabel } from '../nodes/instance-names.ts';
+import { defaultDueMs } from '../../replicated/drains/runs.ts';
+import type { Instance } from '../../replicated/machine.ts';
+import { holdersOf, type StoredMaintenance } from '../../replicated/maintenance.ts';
+import { instanceLabel } from '../../replicated/nodes/instance-names.ts';
 import type { DrainedInstance } from '../verdict.ts';
-import { defaultDueMs } from './runs.ts';
 
 /** A report lists at most this many drained instances. */
 export const maxDrained = 10;

@@ -1,5 +1,5 @@
-import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
-import type { WatchedRecord } from '../records.ts';
+import { isNodeInstance, nodeNameOf } from '../../replicated/nodes/nodes.ts';
+import type { WatchedRecord } from '../results.ts';
 
 /**
  * Returns the name of a node if the record shows that its drain began or ended. In a grouped history, that entry also

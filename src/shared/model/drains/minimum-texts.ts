@@ -1,8 +1,8 @@
 /** The words in which the reports and the warnings describe a minimum. */
 
-import type { Metadata } from '../records.ts';
+import { minUpOf } from '../../replicated/drains/min-up.ts';
+import type { Metadata } from '../../replicated/records.ts';
 import type { EnvironmentVerdict } from '../verdict.ts';
-import { minUpOf } from './min-up.ts';
 
 /** Returns a warning if metadata has a `min_up` that is no minimum. */
 export function minUpProblem(metadata: Metadata): string | null {

@@ -1,19 +1,8 @@
 /** The types of the operation that drains all instances of a node together. */
 
-import type { DrainGuard, Registration } from '../records.ts';
-import type { InstanceKey, ServedOptions } from '../service.ts';
-
-/** The drain of a node can cover this many services, so that its command fits into one log entry. */
-export const maxServicesOfNode = 1_000;
-
-/** `min_up` applies to each service of the node, but not to the instance that stands for the node itself. */
-export interface NodeMaintenanceUpdate extends DrainGuard {
-  /** The name of a host agent's node, in any letter case. */
-  readonly node: string;
-  readonly draining: boolean;
-  /** Why the node is drained, in at most 200 characters. The history shows the reason. */
-  readonly reason?: string | undefined;
-}
+import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
+import type { Registration } from '../../replicated/records.ts';
+import type { ServedOptions } from '../service.ts';
 
 export interface NodeMaintenanceResult {
   readonly node: string;

@@ -1,7 +1,7 @@
 /** The words of a drain that the guard refuses. */
 
-import { RegistryError } from '../errors.ts';
-import type { Shortfall, UncountedInstance } from './guard.ts';
+import type { Shortfall, UncountedInstance } from '../../replicated/drains/guard.ts';
+import { RegistryError } from '../../replicated/errors.ts';
 
 /** The sentences name fewer instances than the details, so that a person can read them. */
 const maxInSentence = 3;

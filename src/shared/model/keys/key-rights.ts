@@ -1,5 +1,5 @@
 /** This file decides which of Consul's keys a caller may read and write (docs/access.md). */
-import type { Rights } from '../tokens.ts';
+import type { Rights } from '../../replicated/access/tokens.ts';
 
 export type KeyRights = Pick<Rights, 'admin' | 'read_keys' | 'write_keys'>;
 

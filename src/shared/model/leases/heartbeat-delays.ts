@@ -1,6 +1,6 @@
 /** How long a heartbeat may take, and how soon the next one matters. Both follow from the times of its lease. */
 
-import type { Ttl } from '../records.ts';
+import type { Ttl } from '../../replicated/records.ts';
 
 const maxHarmlessDelayMs = 2_000;
 const maxFreshMs = 5_000;

@@ -1,22 +1,14 @@
 /** This file validates the requests about locks. Members and clients use it, and the API reference shows its schemas. */
 
 import { z } from 'zod';
-import { parseEnvironment } from '../environment-names.ts';
+import { parseEnvironment } from '../../replicated/environment-names.ts';
+import { claimTtl, type LockKey, type LocksQuery, maxOwnerCharacters } from '../../replicated/locks/locks.ts';
+import { flag, wholeFrom } from '../../replicated/validation/common-schemas.ts';
+import { serviceName } from '../../replicated/validation/registration-schemas.ts';
+import { parseWith } from '../../replicated/validation/validation.ts';
 import { maxLimit } from '../queries/query-parameters.ts';
 import { maxWaitMs, querySchemas } from '../queries/query-schemas.ts';
-import { flag, wholeFrom } from '../validation/common-schemas.ts';
-import { serviceName } from '../validation/registration-schemas.ts';
-import { parseWith } from '../validation/validation.ts';
-import {
-  type ClaimKey,
-  type ClaimRequest,
-  type ClaimWait,
-  claimTtl,
-  type LockKey,
-  type LocksQuery,
-  maxOwnerCharacters,
-  type Revocation,
-} from './locks.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, Revocation } from './lock-service.ts';
 
 export const defaultLocksPerPage = 100;
 

@@ -1,4 +1,4 @@
-import { standsForNodes } from './nodes.ts';
+import { standsForNodes } from '../../replicated/nodes/nodes.ts';
 
 export interface CountedService {
   readonly name?: string | undefined;

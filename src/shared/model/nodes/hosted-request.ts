@@ -2,12 +2,14 @@
 
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
-import { checkFields } from '../checks/check-schemas.ts';
-import { invalidField } from '../errors.ts';
-import { checkJson } from '../validation/json-values.ts';
-import { safeParse } from '../validation/safe-parse.ts';
-import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
-import { agentCheckId, maxNodeMetaBytes, nodeNames } from './nodes.ts';
+import { checkFields } from '../../replicated/checks/check-schemas.ts';
+import { invalidField } from '../../replicated/errors.ts';
+import { hostedCheckKinds, maxHostedChecks } from '../../replicated/nodes/hosted-checks.ts';
+import { agentCheckId, nodeNames } from '../../replicated/nodes/nodes.ts';
+import { checkJson } from '../../replicated/validation/json-values.ts';
+import { safeParse } from '../../replicated/validation/safe-parse.ts';
+import type { HostedInstance } from './hosted.ts';
+import { maxNodeMetaBytes } from './node-records.ts';
 import { maxCauseCharacters, maxRefusedServices } from './refused-services.ts';
 
 const text = z.string({ error: 'must be a string' });

@@ -1,7 +1,8 @@
 /** The types of `PUT /v1/agent/hosted`, with which a host agent says how one of its instances should be. */
 
-import type { CheckBody, thresholdFields } from '../checks/checks.ts';
-import type { HostNode } from './nodes.ts';
+import type { CheckBody, thresholdFields } from '../../replicated/checks/checks.ts';
+import type { HostedCheckKind, NodeClaim } from '../../replicated/nodes/hosted-checks.ts';
+import type { HostNode } from './node-records.ts';
 import type { RefusedService } from './refused-services.ts';
 
 export const hostedPath = '/v1/agent/hosted';
@@ -11,19 +12,6 @@ export const hostedParameter = 'hosted';
 
 /** A host agent sends the id of its `NodeClaim` in this parameter when it asks for a session. */
 export const claimParameter = 'hosted-claim';
-
-/** The limit for the checks of one service together with the checks of its node. */
-export const maxHostedChecks = 31;
-
-/** The key of the metadata under which the members store `HostedInstance.check_targets`. */
-export const checkTargetsKey = 'manifest_check_targets';
-
-/** A TTL check makes no probe that could take time, so the agent sends this timeout in seconds for it. */
-export const ttlCheckTimeout = 1;
-
-export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as const;
-
-export type HostedCheckKind = (typeof hostedCheckKinds)[number];
 
 /** These options show how soon the agent notices a change. A TTL check has its TTL as its interval. */
 export type CheckPace = Pick<CheckBody, 'interval' | 'timeout' | (typeof thresholdFields)[number]>;
@@ -48,17 +36,6 @@ export interface HostedCheck extends CheckPace {
   readonly is_https?: boolean | undefined;
   /** The instance is removed when the check has been critical for so many seconds. A check of the node ignores it. */
   readonly remove_after?: number | undefined;
-}
-
-/**
- * Tells apart the agents that ask for one name. It is no identity of the node and no secret: any agent gets a name whose
- * holder is silent.
- */
-export interface NodeClaim {
-  /** The id stays through a restart of the agent, and changes with a reboot. */
-  readonly id: string;
-  /** The id from before the reboot, with which the machine gets its name back at once. */
-  readonly previous?: string | undefined;
 }
 
 export interface HostedInstance {

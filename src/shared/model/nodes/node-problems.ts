@@ -1,8 +1,9 @@
 /** What can be wrong with a node, and the words in which every report says so. */
 
-import type { InstanceRecord } from '../records.ts';
+import { nodeNameOf } from '../../replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../replicated/records.ts';
 import { enrolAgain } from './enrol-again.ts';
-import { hasSilentAgent, nodeNameOf } from './nodes.ts';
+import { hasSilentAgent } from './node-records.ts';
 
 /**
  * - `heartbeats`: the agent of the node has stopped sending heartbeats.
@@ -61,8 +62,4 @@ export function nodeProblemAdvice({ kind, node, refusal }: NodeProblem): string 
 /** Returns the node of an instance if its agent is silent. Reports then name the node, and not the check `serfHealth`. */
 export function silentNodeOf(record: Pick<InstanceRecord, 'metadata' | 'checks'>): string | undefined {
   return hasSilentAgent(record) ? nodeNameOf(record) : undefined;
-}
-
-export function silenceText(node: string): string {
-  return `the agent of ${node} stopped sending heartbeats`;
 }

@@ -1,5 +1,6 @@
-import type { InstanceRecord } from '../records.ts';
-import { isExternal, isNodeInstance, nodeNameOf } from './nodes.ts';
+import { isNodeInstance, nodeNameOf } from '../../replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../replicated/records.ts';
+import { isExternal } from './node-records.ts';
 
 /** Says that a deregistration does not last, and what to do instead. It returns `null` if no agent owns the instance. */
 export function ownerAdviceOf(record: Pick<InstanceRecord, 'name' | 'metadata'>): string | null {

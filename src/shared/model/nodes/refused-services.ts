@@ -4,7 +4,7 @@
  */
 
 import { shortLine } from '../../base/text/printable.ts';
-import type { Metadata } from '../records.ts';
+import type { Metadata } from '../../replicated/records.ts';
 
 export interface RefusedService {
   readonly name: string;

@@ -1,4 +1,4 @@
-import type { InstanceKey } from '../service.ts';
+import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
 
 /**
  * Makes the opaque cursor for the next page of a list. The cursor names the last instance of the page and not a

@@ -1,4 +1,5 @@
-import type { AnyWatchEvent, InstanceRecord } from '../records.ts';
+import type { InstanceRecord } from '../../replicated/records.ts';
+import type { AnyWatchEvent } from '../results.ts';
 import type { ClusterWatchQuery } from '../service.ts';
 
 /** A watch that can ask for groups. It is a separate type, so that all other watches keep their narrower events. */

@@ -1,13 +1,15 @@
 import type { z } from 'zod';
 import { objectOf } from '../../base/sparse-objects.ts';
+import { longName } from '../../replicated/environment-names.ts';
+import { invalidParameter } from '../../replicated/errors.ts';
+import type { CatalogQuery, InstanceFilter } from '../../replicated/queries/catalog-queries.ts';
+import { shortened } from '../../replicated/validation/json-values.ts';
+import { parseWith } from '../../replicated/validation/validation.ts';
 import type { WhyQuery } from '../causes/explanation.ts';
-import { longName } from '../environment-names.ts';
-import { invalidParameter } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
-import type { CapabilityQuery, CatalogQuery, Consistency, InstanceFilter, ListQuery, LongPoll } from '../service.ts';
-import { shortened } from '../validation/json-values.ts';
-import { parseName, parseWith } from '../validation/validation.ts';
+import type { CapabilityQuery, Consistency, ListQuery, LongPoll } from '../service.ts';
+import { parseName } from '../validation/instance-requests.ts';
 import type { GroupedWatchQuery } from './grouped-watch.ts';
 import {
   catalogFilters,

@@ -1,7 +1,8 @@
-import { invalidParameter, RegistryError } from '../errors.ts';
+import { invalidParameter, RegistryError } from '../../replicated/errors.ts';
+import type { InstanceFilter } from '../../replicated/queries/catalog-queries.ts';
+import type { ChangeType } from '../../replicated/records.ts';
 import type { HistoryQuery } from '../history.ts';
-import type { ChangeType } from '../records.ts';
-import type { ClusterWatchQuery, InstanceFilter, ListQuery } from '../service.ts';
+import type { ClusterWatchQuery, ListQuery } from '../service.ts';
 
 /** A page of a list or of the history has at most this many entries. */
 export const maxLimit = 1_000;

@@ -1,10 +1,10 @@
 import semver from 'semver';
 import { z } from 'zod';
-import { allEnvironments, environmentProblem, isEnvironment, longName } from '../environment-names.ts';
-import { wholeFrom } from '../validation/common-schemas.ts';
-import { environmentName, instanceId, serviceName } from '../validation/registration-schemas.ts';
+import { allEnvironments, environmentProblem, isEnvironment, longName } from '../../replicated/environment-names.ts';
+import { parseVersionRange } from '../../replicated/queries/filters.ts';
+import { wholeFrom } from '../../replicated/validation/common-schemas.ts';
+import { environmentName, instanceId, serviceName } from '../../replicated/validation/registration-schemas.ts';
 import { parseCursor } from './cursor.ts';
-import { parseVersionRange } from './filters.ts';
 import { changeTypes, type FilterParameter, maxLimit } from './query-parameters.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** Translates the name of a region in DNS, xDS or Consul's API into the `datacenter` of a `ListingScope`. */
 
-import { allDatacenters, localDatacenter, nearestDatacenter, normalDatacenter } from './datacenters.ts';
+import { allDatacenters, localDatacenter, nearestDatacenter, normalDatacenter } from '../../replicated/datacenters.ts';
 
 /** Returns `undefined` for this cluster. Its own name wins even if it is a keyword, because clients already send that name. */
 export function listedDatacenter(asked: string, own: string): string | undefined {

@@ -1,9 +1,10 @@
 /** Chooses the nearest region that has a usable instance of a service. Members and clients use the same rule. */
 
-import type { InstanceHeader } from '../instance-header.ts';
-import type { InstanceRecord, Registration } from '../records.ts';
-import { type Condition, choiceOf, conditionOf, conditionOfRecord, never } from '../traffic.ts';
-import { maxDistance } from './datacenters.ts';
+import { type Condition, conditionOf, conditionOfRecord } from '../../replicated/conditions.ts';
+import { maxDistance } from '../../replicated/datacenters.ts';
+import type { InstanceHeader } from '../../replicated/instance-header.ts';
+import type { InstanceRecord, Registration } from '../../replicated/records.ts';
+import { choiceOf, never } from '../traffic.ts';
 
 /** Both fields are absent for a local instance. */
 export type RegionDistance = Pick<Registration, 'datacenter' | 'distance'>;

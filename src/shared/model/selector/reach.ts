@@ -6,8 +6,8 @@
  * It skips a step only if the service has no instance at all there, because a broken preview must fail its tests.
  */
 
-import { baseOf } from '../environment-names.ts';
-import type { Environment } from '../records.ts';
+import { baseOf } from '../../replicated/environment-names.ts';
+import type { Environment } from '../../replicated/records.ts';
 
 /** Returns whether a service has an instance in an environment, whatever the status of that instance is. */
 export type RunsIn = (environment: Environment) => boolean;

@@ -7,13 +7,19 @@
  * which is an ordinary tag on the instances outside the further environments.
  */
 
-import { environmentIn } from '../consul/meta.ts';
-import { baseOf, environmentOfWord, environmentSpelled, isFurther, isPreview, longName } from '../environment-names.ts';
-import type { MetadataHeader } from '../instance-header.ts';
-import { electionOf } from '../locks/election-groups.ts';
-import type { Instance } from '../machine.ts';
-import type { Environment, Registration } from '../records.ts';
-import type { InstanceFilter } from '../service.ts';
+import { environmentIn } from '../../replicated/consul/meta.ts';
+import {
+  baseOf,
+  environmentOfWord,
+  environmentSpelled,
+  isFurther,
+  isPreview,
+  longName,
+} from '../../replicated/environment-names.ts';
+import { electionOf } from '../../replicated/locks/election-groups.ts';
+import type { Instance } from '../../replicated/machine.ts';
+import { namesEnvironment } from '../../replicated/queries/tags.ts';
+import type { Environment, Registration } from '../../replicated/records.ts';
 
 export const leaderLabel = 'leader';
 
@@ -35,15 +41,6 @@ export interface Selector {
   readonly readings: readonly (readonly string[])[];
   /** Whether a label such as `v2` also selects by version. */
   readonly hasVersions: boolean;
-}
-
-/**
- * Returns whether a label in lower case excludes the instances of all other environments. Words such as `dev` and `test` do
- * not, because they are also common as ordinary tags. `prod` does, so that no tag attracts the traffic of production.
- */
-export function namesEnvironment(label: string): boolean {
-  const environment = environmentSpelled(label);
-  return environment === label || environment === 'production';
 }
 
 /** Returns whether a label in lower case has a meaning of its own, besides being a tag. */
@@ -116,27 +113,6 @@ function reservedIn(
     preview,
     isForLeader: labels.includes(leaderLabel),
   };
-}
-
-/** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
-export function isInEnvironment({ environment }: MetadataHeader, wanted: string | undefined): boolean {
-  return wanted === undefined || wanted === environment;
-}
-
-/** Returns whether a filter asks for the leader of production, which can be an instance without an environment. */
-export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 'environment'>): boolean {
-  return filter.leader === true && filter.environment === electionOf(undefined);
-}
-
-/** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
-export function isForeignTag(tag: string, { environment }: MetadataHeader): boolean {
-  if (environment === undefined || tag === environment) return false;
-  return namesEnvironment(tag) ? longName(tag) !== environment : isFurther(environment) && isFurther(tag);
-}
-
-/** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
-export function carriesTag(metadata: MetadataHeader, tag: string): boolean {
-  return metadata.tags?.includes(tag) === true && !isForeignTag(tag, metadata);
 }
 
 /** Returns whether an election decides if an instance has the label `leader`. Otherwise the label is an ordinary tag. */

@@ -3,11 +3,12 @@
  * tags or their `Meta`. So those fields must lead to the same instances as a selector does.
  */
 
-import { environmentIn, environmentKey } from '../consul/meta.ts';
-import type { ShownService } from '../consul/shown-service.ts';
-import { isFurther } from '../environment-names.ts';
-import type { Instance } from '../machine.ts';
-import { type ElectionLookup, isForeignTag, leaderLabel } from './selector.ts';
+import type { ShownService } from '../../replicated/consul/compat.ts';
+import { environmentIn, environmentKey } from '../../replicated/consul/meta.ts';
+import { isFurther } from '../../replicated/environment-names.ts';
+import type { Instance } from '../../replicated/machine.ts';
+import { isForeignTag } from '../../replicated/queries/tags.ts';
+import { type ElectionLookup, leaderLabel } from './selector.ts';
 
 /** Adds the environment and the leadership of an instance, and removes the claims to them that are not true. */
 export function withTrueLabels(service: ShownService, instance: Instance, elections: ElectionLookup): ShownService {

@@ -1,11 +1,10 @@
 /** The messages for what the state machine refuses because of a source. */
 
-import { outsideEnvironments } from '../access/environments.ts';
-import { environmentRefusalError } from '../environment-refusals.ts';
-import { invalidField, RegistryError } from '../errors.ts';
-import type { InstanceKey } from '../service.ts';
-import type { Excess, RefusedItem, SourceRefusal } from './source-commands.ts';
-import { maxSources } from './sources.ts';
+import { invalidField, RegistryError } from '../../replicated/errors.ts';
+import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
+import type { Excess, RefusedItem, SourceRefusal } from '../../replicated/sources/source-commands.ts';
+import { maxSources } from '../../replicated/sources/sources.ts';
+import { environmentRefusalError, outsideEnvironments } from '../environment-errors.ts';
 
 /**
  * Returns the error for a writer that tries to change an instance of a source.

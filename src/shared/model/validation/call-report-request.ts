@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { RegistryError } from '../../replicated/errors.ts';
+import { count } from '../../replicated/validation/common-schemas.ts';
+import { checkJson } from '../../replicated/validation/json-values.ts';
+import { environmentName, instanceId, serviceName } from '../../replicated/validation/registration-schemas.ts';
+import { parseWith } from '../../replicated/validation/validation.ts';
 import { type CallReport, callerShortages, callFailures, maxReportedInstances } from '../causes/call-reports.ts';
-import { RegistryError } from '../errors.ts';
-import { count } from './common-schemas.ts';
-import { checkJson } from './json-values.ts';
-import { environmentName, instanceId, serviceName } from './registration-schemas.ts';
-import { parseWith } from './validation.ts';
 
 const instanceCalls = z
   .strictObject(

@@ -1,29 +1,37 @@
 /** This file validates the requests about sources. Members, gateways and clients use it, and the API reference shows its schemas. */
 
 import { z } from 'zod';
-import { nativeName, nativeNamesOf } from '../consul/native-names.ts';
-import { invalidField, RegistryError } from '../errors.ts';
-import { claimId } from '../locks/lock-requests.ts';
-import type { RegistrationBody } from '../records.ts';
-import { datacenterKeywords, defaultDistance, maxDistance } from '../regions/datacenters.ts';
-import type { InstanceKey } from '../service.ts';
+import { datacenterKeywords, defaultDistance, maxDistance } from '../../replicated/datacenters.ts';
+import { invalidField, RegistryError } from '../../replicated/errors.ts';
+import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
+import type { RegistrationBody } from '../../replicated/records.ts';
 import {
   countItems,
   defaultSourceTimes,
-  maxChangeBytes,
   maxItemsPerChange,
-  maxOmissionCharacters,
-  type OpenSourceRequest,
   type SourceChange,
-  type SourceChangeResult,
   type SourceInstance,
   type SourceTimes,
+} from '../../replicated/sources/sources.ts';
+import { count, flag, wholeFrom } from '../../replicated/validation/common-schemas.ts';
+import { checkJson } from '../../replicated/validation/json-values.ts';
+import {
+  instanceId,
+  maintenanceBody,
+  maxIdCharacters,
+  registrationBody,
+  serviceName,
+} from '../../replicated/validation/registration-schemas.ts';
+import { parseWith } from '../../replicated/validation/validation.ts';
+import { nativeName, nativeNamesOf } from '../consul/native-names.ts';
+import { claimId } from '../locks/lock-requests.ts';
+import {
+  maxChangeBytes,
+  maxOmissionCharacters,
+  type OpenSourceRequest,
+  type SourceChangeResult,
   type ValidChange,
-} from '../sources/sources.ts';
-import { count, flag, wholeFrom } from './common-schemas.ts';
-import { checkJson } from './json-values.ts';
-import { instanceId, maintenanceBody, maxIdCharacters, registrationBody, serviceName } from './registration-schemas.ts';
-import { parseWith } from './validation.ts';
+} from '../sources/source-service.ts';
 
 export const maxSourceNameCharacters = 32;
 export const maxSourceTextCharacters = 200;

@@ -1,6 +1,6 @@
 /** Which instances xDS can offer to its clients. The xDS server, the registration warnings and the web UI share this rule. */
 
-import { type Endpoint, endpointOf } from '../endpoints.ts';
+import { type Endpoint, endpointOf } from '../../replicated/endpoints.ts';
 
 /**
  * The reason why xDS cannot offer an instance:

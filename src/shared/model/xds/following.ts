@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Eventually } from '../../base/eventually.ts';
+import type { IndexOrigin } from '../../replicated/consul/indexes.ts';
 import type { XdsOmission } from '../advice/xds-omissions.ts';
-import type { Listing, ListingView } from '../compat.ts';
-import type { IndexOrigin } from '../consul/indexes.ts';
+import type { Listing, ListingView } from '../consul/compat-service.ts';
 
 /**
  * A client that needs the current state of some services, and not their events. It is told which service has changed, and

@@ -15,17 +15,27 @@
 
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
 import { inOneGo, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { lowerBound, SortedKeys } from '../../../shared/base/sorted-keys.ts';
-import { mayLookUp } from '../../../shared/model/access/read-limits.ts';
-import type { CatalogNode } from '../../../shared/model/dependencies.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import type { QueryableStatus, Registration } from '../../../shared/model/records.ts';
-import type { CatalogQuery, InstanceFilter, InstanceKey, CatalogSummary } from '../../../shared/model/service.ts';
-import { estimateCatalogMemory } from '../../../shared/model/stored/memory-estimate.ts';
-import { hidesAny, showsShared, type Visibility, type VisibleFilter } from '../../../shared/model/visibility.ts';
+import { mayLookUp } from '../../../shared/replicated/access/read-limits.ts';
+import { lowerBound, SortedKeys } from '../../../shared/replicated/collections/sorted-keys.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type {
+  CatalogNode,
+  CatalogQuery,
+  CatalogSummary,
+  InstanceFilter,
+  InstanceKey,
+} from '../../../shared/replicated/queries/catalog-queries.ts';
+import {
+  hidesAny,
+  showsShared,
+  type Visibility,
+  type VisibleFilter,
+} from '../../../shared/replicated/queries/visible-filter.ts';
+import type { QueryableStatus, Registration } from '../../../shared/replicated/records.ts';
+import { estimateCatalogMemory } from '../../../shared/replicated/stored/memory-estimate.ts';
 import { CheckedInstances } from './checked-instances.ts';
 import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';

@@ -1,5 +1,5 @@
-import { isProbed } from '../../../shared/model/checks/checks.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import { isProbed } from '../../../shared/replicated/checks/checks.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Row } from './rows.ts';
 
 const none: ReadonlySet<number> = new Set();

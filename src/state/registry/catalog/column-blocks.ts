@@ -7,9 +7,9 @@
  * members compare the hashes of their snapshots.
  */
 
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Status } from '../../../shared/model/records.ts';
-import { registrationFromJson } from '../../../shared/model/stored/logged-registration.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Status } from '../../../shared/replicated/records.ts';
+import { registrationFromJson } from '../../../shared/replicated/stored/logged-registration.ts';
 import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../instance-encoding/instance-blocks.ts';
 import type { Counts } from '../../instance-encoding/instance-lines.ts';
 import { checkCounts, parsed, whole } from '../../instance-encoding/stored-values.ts';

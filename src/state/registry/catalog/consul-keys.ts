@@ -1,6 +1,5 @@
-import { consulKey, keyOfExternalNode, keyOfNode } from '../../../shared/model/compat.ts';
-import { nodeOf } from '../../../shared/model/consul/shown-service.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+import { consulKey, keyOfExternalNode, keyOfNode, nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 
 /**
  * Returns the keys by which Consul's API finds an instance. Snapshots store them, so a change needs a feature level.

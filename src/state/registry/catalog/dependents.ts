@@ -1,4 +1,4 @@
-import { isPreview } from '../../../shared/model/environment-names.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { Postings, type PostingsIndex } from './postings.ts';
 import type { Profile } from './profiles.ts';
 

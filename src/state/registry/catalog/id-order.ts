@@ -1,4 +1,4 @@
-import { lowerBound } from '../../../shared/base/sorted-keys.ts';
+import { lowerBound } from '../../../shared/replicated/collections/sorted-keys.ts';
 import type { RowReader } from './rows.ts';
 
 /** A removal rebuilds the sorted list only once the outdated items reach both this number and this share of the service. */

@@ -1,12 +1,15 @@
 import { type LazyList, mapped } from '../../../shared/base/lazy-list.ts';
-import { canHaveSpellings } from '../../../shared/model/consul/spellings.ts';
-import type { CatalogNode } from '../../../shared/model/dependencies.ts';
-import { minUpOf } from '../../../shared/model/drains/guard.ts';
-import { isFurther, isPreview } from '../../../shared/model/environment-names.ts';
-import { type InstanceHeader, interfaceTypesOf } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { assumedEnvironment, type Environment, type Status } from '../../../shared/model/records.ts';
-import type { CatalogConditions, CatalogSummary } from '../../../shared/model/service.ts';
+import { canHaveSpellings } from '../../../shared/replicated/consul/spellings.ts';
+import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
+import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
+import { type InstanceHeader, interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type {
+  CatalogConditions,
+  CatalogNode,
+  CatalogSummary,
+} from '../../../shared/replicated/queries/catalog-queries.ts';
+import { assumedEnvironment, type Environment, type Status } from '../../../shared/replicated/records.ts';
 import type { Dependents } from './dependents.ts';
 import { IdOrder } from './id-order.ts';
 import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';

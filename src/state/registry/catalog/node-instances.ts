@@ -1,8 +1,8 @@
 /** Finds the instances that stand for nodes, so that other code need not know how the catalog stores a node. */
 
-import { keyOfExternalNode, keyOfNodeInstance } from '../../../shared/model/compat.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { agentService, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import { keyOfExternalNode, keyOfNodeInstance } from '../../../shared/replicated/consul/compat.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from './catalog.ts';
 import type { ListedService } from './listed-service.ts';
 

@@ -7,8 +7,8 @@
  */
 
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 
 /** Unread objects are dropped within twice this time. */
 const periodMs = 30_000;

@@ -4,8 +4,8 @@
  * that sees every event must use `eventHeaderOf`.
  */
 
-import type { EventHeader, InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../../../shared/model/machine.ts';
+import type { EventHeader, InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from './listed-service.ts';
 import { objectCache } from './object-cache.ts';
 import { instanceOf, PackedRegistration } from './packed-registration.ts';

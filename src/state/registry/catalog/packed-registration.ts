@@ -1,11 +1,11 @@
 import { copyOf } from '../../../shared/base/text/own-copy.ts';
-import { owningNodeOf } from '../../../shared/model/access/node-limits.ts';
-import { canHaveSpellings, consulNameOf } from '../../../shared/model/consul/spellings.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../../shared/model/instance-header.ts';
-import { interfaceTypesOf, unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { hostOf } from '../../../shared/model/nodes/hosts.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
+import { canHaveSpellings, consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../../shared/replicated/instance-header.ts';
+import { interfaceTypesOf, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { hostOf } from '../../../shared/replicated/nodes/hosts.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import {
   endOf,
   endOfText,
@@ -13,9 +13,9 @@ import {
   registrationFromJson,
   registrationFromParts,
   registrationToJson,
-} from '../../../shared/model/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../../../shared/model/stored/memory-estimate.ts';
-import { positionOfEnd } from '../../../shared/model/stored/metadata-interner.ts';
+} from '../../../shared/replicated/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../../shared/replicated/stored/memory-estimate.ts';
+import { positionOfEnd } from '../../../shared/replicated/stored/metadata-interner.ts';
 import { type RegistrationTexts, textsOfRegistration } from '../../instance-encoding/instance-blocks.ts';
 import { consulKeysOf } from './consul-keys.ts';
 import { type Cacheable, neverRead, type Objects, objectCache } from './object-cache.ts';

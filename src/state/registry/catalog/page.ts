@@ -1,8 +1,8 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { lowerBound } from '../../../shared/base/sorted-keys.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
+import { lowerBound } from '../../../shared/replicated/collections/sorted-keys.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { RowReader } from './rows.ts';
 

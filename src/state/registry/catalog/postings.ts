@@ -1,4 +1,4 @@
-import { lowerBound } from '../../../shared/base/sorted-keys.ts';
+import { lowerBound } from '../../../shared/replicated/collections/sorted-keys.ts';
 
 /**
  * Shorter lists are copied on insert, because a growing array reserves 16 spare slots, and most lists have one or two

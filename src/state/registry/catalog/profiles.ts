@@ -1,6 +1,6 @@
-import type { MetadataHeader, SharedFields } from '../../../shared/model/instance-header.ts';
-import type { Registration } from '../../../shared/model/records.ts';
-import { endOf } from '../../../shared/model/stored/logged-registration.ts';
+import type { MetadataHeader, SharedFields } from '../../../shared/replicated/instance-header.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
+import { endOf } from '../../../shared/replicated/stored/logged-registration.ts';
 import { parsed } from '../../instance-encoding/stored-values.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { InstanceHeader, RegistrationHeader } from '../../../shared/model/instance-header.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../../shared/replicated/instance-header.ts';
 
 /** The fields of an instance that a heartbeat updates. */
 export type Renewal = Pick<InstanceHeader, 'lastHeartbeatMs' | 'leaseRenewedAtMs' | 'lastHeartbeatIndex'>;

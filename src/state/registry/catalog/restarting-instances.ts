@@ -1,4 +1,4 @@
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 
 /** Indexes the instances whose drain a run holds, so that a registration need not search its whole service for them. */
 export class RestartingInstances {

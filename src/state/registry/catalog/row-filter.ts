@@ -1,7 +1,7 @@
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import { hasMetadata, matchesOwn, matchesShared } from '../../../shared/model/queries/filters.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
-import { servesInState } from '../../../shared/model/traffic.ts';
+import { servesInState } from '../../../shared/replicated/conditions.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { hasMetadata, matchesOwn, matchesShared } from '../../../shared/replicated/queries/filters.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import { type Profile, profileKeys } from './profiles.ts';
 import type { RowState } from './rows.ts';

@@ -1,6 +1,6 @@
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { presumptions } from '../../../shared/model/records.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import { presumptions } from '../../../shared/replicated/records.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import type { Renewal } from './renewal.ts';
 

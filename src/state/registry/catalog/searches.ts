@@ -1,9 +1,9 @@
 /** The ways in which the catalog tests rows against a filter. Each of them fixes the rows before its first pause. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { HealthyFirst } from '../../../shared/model/maintenance.ts';
-import type { CatalogConditions, InstanceFilter } from '../../../shared/model/service.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { HealthyFirst } from '../../../shared/replicated/maintenance.ts';
+import type { CatalogConditions, InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ListedService } from './listed-service.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Page } from './page.ts';

@@ -1,7 +1,7 @@
 /** Turns the numbers of instances in each status into the fields that reads show for a service. */
 
-import type { CatalogNode } from '../../../shared/model/dependencies.ts';
-import type { Status } from '../../../shared/model/records.ts';
+import type { CatalogNode } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Status } from '../../../shared/replicated/records.ts';
 
 export function makeNode(
   name: string,

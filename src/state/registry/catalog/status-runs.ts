@@ -4,7 +4,7 @@
  * that the rows had before. The history takes a run as a whole, and only a reader turns one of its changes into an event.
  */
 
-import type { RegistryEvent } from '../../../shared/model/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { PackedEvent, type PackedRun } from './packed-events.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import type { Renewal } from './renewal.ts';

@@ -1,10 +1,10 @@
 import { RecentMap } from '../../../shared/base/recent-map.ts';
-import { ShardedMap } from '../../../shared/base/sharded-map.ts';
-import { isFurther } from '../../../shared/model/environment-names.ts';
-import { interfaceTypesOf } from '../../../shared/model/instance-header.ts';
-import { isWithin } from '../../../shared/model/queries/filters.ts';
-import { isForLeaderOfProduction, namesEnvironment } from '../../../shared/model/selector/selector.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
+import { ShardedMap } from '../../../shared/replicated/collections/sharded-map.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import { interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { isWithin } from '../../../shared/replicated/queries/filters.ts';
+import { isForLeaderOfProduction, namesEnvironment } from '../../../shared/replicated/queries/tags.ts';
 import type { Postings } from './postings.ts';
 import type { Profile } from './profiles.ts';
 

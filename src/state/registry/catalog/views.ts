@@ -1,15 +1,15 @@
 import { memoize } from '../../../shared/base/memoize.ts';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
-import type { CheckRecord } from '../../../shared/model/checks/checks.ts';
-import { isCheckOfNode } from '../../../shared/model/compat.ts';
-import { consulNameOf } from '../../../shared/model/consul/spellings.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { shownOf } from '../../../shared/model/maintenance.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { copySetFields, isPlain, optionalClientFields } from '../../../shared/model/stored/fields.ts';
-import { memoryOf } from '../../../shared/model/stored/logged-registration.ts';
-import { isInMaintenance } from '../../../shared/model/traffic.ts';
+import type { CheckRecord } from '../../../shared/replicated/checks/checks.ts';
+import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
+import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { shownOf } from '../../../shared/replicated/maintenance.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { copySetFields, isPlain, optionalClientFields } from '../../../shared/replicated/stored/fields.ts';
+import { memoryOf } from '../../../shared/replicated/stored/logged-registration.ts';
 
 /**
  * Caches the formatted timestamp of each second, without the milliseconds, because a list formats two times for each

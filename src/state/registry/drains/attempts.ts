@@ -5,7 +5,7 @@
  * the entry that its member had applied when the request arrived.
  */
 
-import type { Command, CommandResult } from '../../../shared/model/machine.ts';
+import type { Command, CommandResult } from '../../../shared/replicated/machine.ts';
 
 /** Returns whether the command has changed nothing, but could succeed if it were applied again later. */
 export function isProvisional(command: Command, result: CommandResult): boolean {

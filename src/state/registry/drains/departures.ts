@@ -1,14 +1,15 @@
 /** An instance that returns to a drained node gets the node's drain, so the guard counts those that have just left. */
 
-import { canHaveSpellings, consulNameOf } from '../../../shared/model/consul/spellings.ts';
-import { countOf, minUpOf, type Shortfall } from '../../../shared/model/drains/guard.ts';
-import { shortFailureMs } from '../../../shared/model/drains/runs.ts';
-import { shortFailureOf, startOfCrashLoop } from '../../../shared/model/drains/short-failures.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { holdersOf } from '../../../shared/model/maintenance.ts';
-import { isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
-import type { DrainGuard, Registration } from '../../../shared/model/records.ts';
+import { canHaveSpellings, consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
+import { countOf, type Shortfall } from '../../../shared/replicated/drains/guard.ts';
+import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
+import { shortFailureMs } from '../../../shared/replicated/drains/runs.ts';
+import { shortFailureOf, startOfCrashLoop } from '../../../shared/replicated/drains/short-failures.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
+import { isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../../shared/replicated/records.ts';
 import { checkCounts, parsed } from '../../instance-encoding/stored-values.ts';
 import { runsLevel, spellingsLevel } from '../levels.ts';
 import { siteHashOf } from './removed-drains.ts';

@@ -1,12 +1,11 @@
 /** The rows of `command-table.ts` for the commands that drain instances. */
 
-import { maxReasonCharacters } from '../../../shared/model/causes/reasons.ts';
-import { maxOutputBytes } from '../../../shared/model/checks/checks.ts';
-import { maxServicesOfNode } from '../../../shared/model/drains/node-drains.ts';
-import { parseNodeMaintenance } from '../../../shared/model/drains/node-request.ts';
-import type { RestartRun } from '../../../shared/model/drains/runs.ts';
-import type { SetMaintenanceCommand } from '../../../shared/model/machine.ts';
-import { parseMaintenance } from '../../../shared/model/validation/validation.ts';
+import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
+import { maxOutputBytes } from '../../../shared/replicated/checks/checks.ts';
+import { maxServicesOfNode, parseNodeMaintenance } from '../../../shared/replicated/drains/node-request.ts';
+import type { RestartRun } from '../../../shared/replicated/drains/runs.ts';
+import type { SetMaintenanceCommand } from '../../../shared/replicated/machine.ts';
+import { parseMaintenance } from '../../../shared/replicated/validation/validation.ts';
 import type { Table, WireRun } from '../command-rows.ts';
 
 /** A character takes at most four bytes. */

@@ -1,18 +1,18 @@
-import { crossingOf, isWithin } from '../../../shared/model/access/environments.ts';
-import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { isPartOfNode, keyOfNode } from '../../../shared/model/compat.ts';
-import { countOf, type Shortfall, type SpelledHeader } from '../../../shared/model/drains/guard.ts';
-import { isLaterStep } from '../../../shared/model/drains/runs.ts';
-import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
+import { crossingOf, isWithin } from '../../../shared/replicated/access/environments.ts';
+import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isPartOfNode, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { countOf, type Shortfall, type SpelledHeader } from '../../../shared/replicated/drains/guard.ts';
+import { isLaterStep } from '../../../shared/replicated/drains/runs.ts';
+import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
 import type {
   CommandRefusal,
   CommandResult,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
-} from '../../../shared/model/machine.ts';
-import { holdersOf } from '../../../shared/model/maintenance.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import type { DrainGuard, Registration } from '../../../shared/model/records.ts';
+} from '../../../shared/replicated/machine.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';

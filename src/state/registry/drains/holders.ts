@@ -1,13 +1,13 @@
 /** Says who holds a drain, and which parts of it a command ends. An instance drains while it has a holder. */
 
-import type { Instance, SetMaintenanceCommand } from '../../../shared/model/machine.ts';
+import type { Instance, SetMaintenanceCommand } from '../../../shared/replicated/machine.ts';
 import {
   type DrainHolder,
   defaultWeight,
   holdersOf,
   type StoredMaintenance,
   storedMaintenance,
-} from '../../../shared/model/maintenance.ts';
+} from '../../../shared/replicated/maintenance.ts';
 
 /**
  * What a command is meant for: one instance, one instance whose holders are all told apart because it has a host agent or a

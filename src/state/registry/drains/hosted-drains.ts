@@ -1,12 +1,12 @@
 /** What a registration by a host agent does to the drain of its node, and to the results of the checks. */
 
-import { isPartOfNode } from '../../../shared/model/compat.ts';
-import { holdMsOf } from '../../../shared/model/drains/proof.ts';
-import { defaultDueMs } from '../../../shared/model/drains/runs.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { holdersOf, storedMaintenance } from '../../../shared/model/maintenance.ts';
-import { claimOf } from '../../../shared/model/nodes/name-claims.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+import { isPartOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { holdMsOf } from '../../../shared/replicated/drains/proof.ts';
+import { defaultDueMs } from '../../../shared/replicated/drains/runs.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { holdersOf, storedMaintenance } from '../../../shared/replicated/maintenance.ts';
+import { claimOf } from '../../../shared/replicated/nodes/name-claims.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import { runsLevel } from '../levels.ts';

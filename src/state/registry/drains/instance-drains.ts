@@ -1,19 +1,24 @@
-import { crossingOf } from '../../../shared/model/access/environments.ts';
-import { readReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { hasPeerAtAddress, siteOfHeader } from '../../../shared/model/drains/addresses.ts';
-import { processesLevel, processOf } from '../../../shared/model/drains/processes.ts';
-import { isLaterStep, type StoredRun } from '../../../shared/model/drains/runs.ts';
-import { apartFrom, serverOf, workersOf } from '../../../shared/model/drains/servers.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
+import { hasPeerAtAddress, siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
+import { processesLevel, processOf } from '../../../shared/replicated/drains/processes.ts';
+import { isLaterStep, type StoredRun } from '../../../shared/replicated/drains/runs.ts';
+import { apartFrom, serverOf, workersOf } from '../../../shared/replicated/drains/servers.ts';
 import type {
   CommandRefusal,
   CommandResult,
   Instance,
   SetMaintenanceCommand,
   Tombstone,
-} from '../../../shared/model/machine.ts';
-import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../../shared/model/maintenance.ts';
-import type { Registration } from '../../../shared/model/records.ts';
-import { isInMaintenance } from '../../../shared/model/traffic.ts';
+} from '../../../shared/replicated/machine.ts';
+import {
+  holdersOf,
+  inService,
+  type StoredMaintenance,
+  storedMaintenance,
+} from '../../../shared/replicated/maintenance.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';

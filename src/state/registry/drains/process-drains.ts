@@ -1,12 +1,12 @@
-/** Says which parts of a drain the ids of one process share. `shared/model/drains/processes.ts` says which ids those are. */
+/** Says which parts of a drain the ids of one process share. `shared/replicated/drains/processes.ts` says which ids those are. */
 
-import { owningNodeOf } from '../../../shared/model/access/node-limits.ts';
-import { processOf } from '../../../shared/model/drains/processes.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { type DrainHolder, holdersOf, inService } from '../../../shared/model/maintenance.ts';
-import { isSilence } from '../../../shared/model/nodes/nodes.ts';
-import type { Registration } from '../../../shared/model/records.ts';
-import { isInMaintenance } from '../../../shared/model/traffic.ts';
+import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
+import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
+import { processOf } from '../../../shared/replicated/drains/processes.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { type DrainHolder, holdersOf, inService } from '../../../shared/replicated/maintenance.ts';
+import { isSilence } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { heldOnlyBy, without } from './holders.ts';

@@ -2,18 +2,18 @@
 
 import { createHash } from 'node:crypto';
 import { copyOf } from '../../../shared/base/text/own-copy.ts';
-import { owningNodeOf } from '../../../shared/model/access/node-limits.ts';
-import { siteOf } from '../../../shared/model/drains/addresses.ts';
-import type { Instance, Tombstone } from '../../../shared/model/machine.ts';
+import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
+import { siteOf } from '../../../shared/replicated/drains/addresses.ts';
+import type { Instance, Tombstone } from '../../../shared/replicated/machine.ts';
 import {
   type DrainHolder,
   defaultWeight,
   holdersOf,
   inService,
   storedMaintenance,
-} from '../../../shared/model/maintenance.ts';
-import { isNodeInstance } from '../../../shared/model/nodes/nodes.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+} from '../../../shared/replicated/maintenance.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { byteLimitsLevel, nodeLimitsLevel, runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';

@@ -1,9 +1,9 @@
 /** Says which run holds the drain of a restart after a command, and which run stands in a command's way. */
 
-import { defaultDueMs, isLaterStep, runLifeMs, type StoredRun } from '../../../shared/model/drains/runs.ts';
-import type { Stamp } from '../../../shared/model/machine.ts';
-import { holdersOf, type StoredMaintenance } from '../../../shared/model/maintenance.ts';
-import type { MaintenanceUpdate } from '../../../shared/model/records.ts';
+import { defaultDueMs, isLaterStep, runLifeMs, type StoredRun } from '../../../shared/replicated/drains/runs.ts';
+import type { Stamp } from '../../../shared/replicated/machine.ts';
+import { holdersOf, type StoredMaintenance } from '../../../shared/replicated/maintenance.ts';
+import type { MaintenanceUpdate } from '../../../shared/replicated/records.ts';
 
 type Request = Pick<MaintenanceUpdate, 'draining' | 'restart' | 'run' | 'force'>;
 

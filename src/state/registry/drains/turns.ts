@@ -1,4 +1,4 @@
-/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/model/drains/guard.ts`. */
+/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/replicated/drains/guard.ts`. */
 
 import {
   countOf,
@@ -6,14 +6,14 @@ import {
   isGuarded,
   type Shortfall,
   shortfallOf,
-} from '../../../shared/model/drains/guard.ts';
-import { findRepeatedProcesses, processesLevel } from '../../../shared/model/drains/processes.ts';
-import type { StoredRun } from '../../../shared/model/drains/runs.ts';
-import { shortFailureOf } from '../../../shared/model/drains/short-failures.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { SetMaintenanceCommand, Stamp } from '../../../shared/model/machine.ts';
-import type { DrainGuard } from '../../../shared/model/records.ts';
+} from '../../../shared/replicated/drains/guard.ts';
+import { findRepeatedProcesses, processesLevel } from '../../../shared/replicated/drains/processes.ts';
+import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
+import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { SetMaintenanceCommand, Stamp } from '../../../shared/replicated/machine.ts';
+import type { DrainGuard } from '../../../shared/replicated/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel, serversLevel } from '../levels.ts';
 import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';

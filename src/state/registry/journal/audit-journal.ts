@@ -4,8 +4,8 @@ import {
   isCombinable,
   isOfClient,
   sameAuditKey,
-} from '../../../shared/model/access/audit.ts';
-import type { RecordAuditCommand } from '../../../shared/model/machine.ts';
+} from '../../../shared/replicated/access/audit.ts';
+import type { RecordAuditCommand } from '../../../shared/replicated/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const auditLimits = {

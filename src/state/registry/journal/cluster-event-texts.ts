@@ -1,5 +1,5 @@
 import { memoize } from '../../../shared/base/memoize.ts';
-import type { ClusterEvent, ClusterEventType } from '../../../shared/model/causes/cluster-events.ts';
+import type { ClusterEvent, ClusterEventType } from '../../../shared/replicated/causes/cluster-events.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import type { StoredClusterEvent } from './cluster-journal.ts';
 

@@ -3,7 +3,7 @@ import {
   type ClusterEvent,
   type ClusterEventType,
   latestSilenceIn,
-} from '../../../shared/model/causes/cluster-events.ts';
+} from '../../../shared/replicated/causes/cluster-events.ts';
 import type {
   ExpectCommand,
   NoteClusterCommand,
@@ -12,7 +12,7 @@ import type {
   SilenceNote,
   Stamp,
   Tombstone,
-} from '../../../shared/model/machine.ts';
+} from '../../../shared/replicated/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAgeMs: 90 * 86_400_000 };

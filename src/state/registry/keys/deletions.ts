@@ -4,7 +4,7 @@
  * once for every 1,024 deletions.
  */
 
-import type { KeysQuery } from '../../../shared/model/keys/keys.ts';
+import type { KeysQuery } from '../../../shared/replicated/keys/keys.ts';
 
 /** The deletion of a key, or of all keys with a prefix. */
 export interface KeyDeletion extends KeysQuery {

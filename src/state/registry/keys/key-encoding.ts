@@ -1,8 +1,8 @@
 /** Converts keys to and from the forms in which the log and the snapshots store them. */
 
 import { inOwnMemory } from '../../../shared/base/own-memory.ts';
-import type { KeyEntry, KeyOperation } from '../../../shared/model/keys/keys.ts';
-import { areFlags, isVerb, type KeysResult } from '../../../shared/model/keys/transactions.ts';
+import type { KeyEntry, KeyOperation } from '../../../shared/replicated/keys/keys.ts';
+import { areFlags, isVerb, type KeysResult } from '../../../shared/replicated/keys/transactions.ts';
 import type { KeyDeletion } from './deletions.ts';
 import type { LockDelay } from './lock-delays.ts';
 

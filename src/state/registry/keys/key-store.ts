@@ -10,13 +10,13 @@
  * The index of a prefix also grows when a key below it is deleted. A write that gives a key the value and the flags
  * that it already has changes no index, and so wakes no reader.
  *
- * After a restore, all keys get the first index of the new cluster. `shared/model/consul/indexes.ts` chooses that index.
+ * After a restore, all keys get the first index of the new cluster. `shared/replicated/consul/indexes.ts` chooses that index.
  */
 
 import { type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
-import { firstIndexOf, type IndexOrigin } from '../../../shared/model/consul/indexes.ts';
-import type { KeyEntry, KeyOperation, KeysQuery } from '../../../shared/model/keys/keys.ts';
-import type { Session } from '../../../shared/model/keys/sessions.ts';
+import { firstIndexOf, type IndexOrigin } from '../../../shared/replicated/consul/indexes.ts';
+import type { KeyEntry, KeyOperation, KeysQuery } from '../../../shared/replicated/keys/keys.ts';
+import type { Session } from '../../../shared/replicated/keys/sessions.ts';
 import {
   isDeletion,
   isOnTree,
@@ -24,7 +24,7 @@ import {
   type KeyAmount,
   type KeysResult,
   type TransactKeysCommand,
-} from '../../../shared/model/keys/transactions.ts';
+} from '../../../shared/replicated/keys/transactions.ts';
 import { Deletions, type KeyDeletion } from './deletions.ts';
 import { KeyTransaction, type LockRules } from './key-transaction.ts';
 import { type LockDelay, LockDelays } from './lock-delays.ts';

@@ -4,8 +4,8 @@ import {
   type KeyOperation,
   type KeysQuery,
   maxEntriesPerTransaction,
-} from '../../../shared/model/keys/keys.ts';
-import { isOnTree, type StepFailure, type StepReport } from '../../../shared/model/keys/transactions.ts';
+} from '../../../shared/replicated/keys/keys.ts';
+import { isOnTree, type StepFailure, type StepReport } from '../../../shared/replicated/keys/transactions.ts';
 import type { SortedEntries } from './sorted-entries.ts';
 
 /** What the `lock` step must know about the state outside the key store. */

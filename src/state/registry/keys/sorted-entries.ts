@@ -1,4 +1,4 @@
-import type { KeyEntry, KeysQuery } from '../../../shared/model/keys/keys.ts';
+import type { KeyEntry, KeysQuery } from '../../../shared/replicated/keys/keys.ts';
 
 /** The estimated memory of an entry without its key and its value. Most of it belongs to the buffer of the value. */
 const bytesPerEntry = 400;

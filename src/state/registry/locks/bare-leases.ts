@@ -1,6 +1,6 @@
-import type { Session } from '../../../shared/model/keys/sessions.ts';
-import type { ClaimName } from '../../../shared/model/leases/lease-commands.ts';
-import type { LockKey } from '../../../shared/model/locks/locks.ts';
+import type { Session } from '../../../shared/replicated/keys/sessions.ts';
+import type { ClaimName } from '../../../shared/replicated/locks/lease-commands.ts';
+import type { LockKey } from '../../../shared/replicated/locks/locks.ts';
 
 /** The counters and clocks of the state machine that leases use. */
 export interface Counters {

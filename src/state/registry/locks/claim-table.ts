@@ -1,10 +1,10 @@
-import { lowerBound, SortedKeys } from '../../../shared/base/sorted-keys.ts';
+import { lowerBound, SortedKeys } from '../../../shared/replicated/collections/sorted-keys.ts';
 import type {
   ClaimLockCommand,
   ClaimName,
   ClaimResult,
   RevokeLockCommand,
-} from '../../../shared/model/leases/lease-commands.ts';
+} from '../../../shared/replicated/locks/lease-commands.ts';
 import {
   type ClaimRecord,
   type LockKey,
@@ -12,7 +12,7 @@ import {
   type LocksQuery,
   maxClaims,
   maxClaimsPerLock,
-} from '../../../shared/model/locks/locks.ts';
+} from '../../../shared/replicated/locks/locks.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { type BareLeases, type ClaimLease, type Counters, textOfLock } from './bare-leases.ts';
 

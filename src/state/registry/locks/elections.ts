@@ -5,14 +5,14 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { crossingOf } from '../../../shared/model/access/environments.ts';
-import { type LeaderLoss, writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import { standardEnvironments } from '../../../shared/model/environment-names.ts';
-import { electionOf } from '../../../shared/model/locks/election-groups.ts';
-import type { CommandResult, Instance, ResignCommand } from '../../../shared/model/machine.ts';
-import type { ChangeType, Environment, Registration } from '../../../shared/model/records.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { type LeaderLoss, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { standardEnvironments } from '../../../shared/replicated/environment-names.ts';
+import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
+import type { CommandResult, Instance, ResignCommand } from '../../../shared/replicated/machine.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { ChangeType, Environment, Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { VacancyMap } from './vacancy-map.ts';
 

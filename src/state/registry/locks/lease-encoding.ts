@@ -1,11 +1,11 @@
 /** Converts claims and sessions to and from the forms in which the log and the snapshots store them, and validates them. */
 
-import { isEnvironment } from '../../../shared/model/environment-names.ts';
-import { checkSession, type SessionRequest } from '../../../shared/model/keys/sessions.ts';
-import type { ClaimLockCommand, ClaimName } from '../../../shared/model/leases/lease-commands.ts';
-import { claimTtl, type LockKey, maxOwnerCharacters } from '../../../shared/model/locks/locks.ts';
-import type { Environment } from '../../../shared/model/records.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import { isEnvironment } from '../../../shared/replicated/environment-names.ts';
+import { checkSession, type SessionRequest } from '../../../shared/replicated/keys/sessions.ts';
+import type { ClaimLockCommand, ClaimName } from '../../../shared/replicated/locks/lease-commands.ts';
+import { claimTtl, type LockKey, maxOwnerCharacters } from '../../../shared/replicated/locks/locks.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import type { BareLease } from './bare-leases.ts';
 
 export interface WireLock {

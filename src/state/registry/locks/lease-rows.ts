@@ -1,5 +1,5 @@
-import { checkSession, maxSessionIdCharacters } from '../../../shared/model/keys/sessions.ts';
-import type { LeaseCommand } from '../../../shared/model/leases/lease-commands.ts';
+import { checkSession, maxSessionIdCharacters } from '../../../shared/replicated/keys/sessions.ts';
+import type { LeaseCommand } from '../../../shared/replicated/locks/lease-commands.ts';
 import type { Table } from '../command-rows.ts';
 import { checkClaim, checkClaimName, checkLock, lockFromWire, lockToWire, sessionFromWire } from './lease-encoding.ts';
 

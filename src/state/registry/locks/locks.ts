@@ -23,8 +23,8 @@
  */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { LeaseCommand, LeaseResult } from '../../../shared/model/leases/lease-commands.ts';
-import type { ExpiryItem, RenewedLease } from '../../../shared/model/machine.ts';
+import type { LeaseCommand, LeaseResult } from '../../../shared/replicated/locks/lease-commands.ts';
+import type { ExpiryItem, RenewedLease } from '../../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { LockRules } from '../keys/key-transaction.ts';

@@ -1,8 +1,8 @@
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import { maxSessions } from '../../../shared/model/keys/sessions.ts';
-import { hostOf } from '../../../shared/model/nodes/hosts.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
-import type { Registration } from '../../../shared/model/records.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import { maxSessions } from '../../../shared/replicated/keys/sessions.ts';
+import { hostOf } from '../../../shared/replicated/nodes/hosts.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { checkCounts, parsed } from '../../instance-encoding/stored-values.ts';
 
 /** The latest time at which a session of a node ended while it held a lock. */

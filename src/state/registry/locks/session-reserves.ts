@@ -12,7 +12,7 @@ import {
   type Session,
   type SessionRequest,
   type SessionReserve,
-} from '../../../shared/model/keys/sessions.ts';
+} from '../../../shared/replicated/keys/sessions.ts';
 
 export const sessionReservesLevel = 15;
 

@@ -6,7 +6,8 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { NodeLimited } from '../../../shared/model/access/node-limits.ts';
+import type { NodeLimited } from '../../../shared/replicated/access/node-limits.ts';
+import { isUnchecked } from '../../../shared/replicated/conditions.ts';
 import {
   maxLockDelayMs,
   maxSessions,
@@ -14,10 +15,9 @@ import {
   type Session,
   type SessionCheck,
   type SessionRequest,
-} from '../../../shared/model/keys/sessions.ts';
-import type { CreateSessionCommand, SessionResult } from '../../../shared/model/leases/lease-commands.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
-import { isUnchecked } from '../../../shared/model/traffic.ts';
+} from '../../../shared/replicated/keys/sessions.ts';
+import type { CreateSessionCommand, SessionResult } from '../../../shared/replicated/locks/lease-commands.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';

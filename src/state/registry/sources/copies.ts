@@ -21,8 +21,8 @@
  */
 
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
-import type { EventHeader, InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
+import type { EventHeader, InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import { Catalog, type ReadonlyCatalog } from '../catalog/catalog.ts';
 import { LastChanges, type StoredChanges } from '../last-changes.ts';
 

@@ -1,16 +1,20 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { crossingOf } from '../../../shared/model/access/environments.ts';
-import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import type { InstanceHeader, RegistrationHeader } from '../../../shared/model/instance-header.ts';
-import { unpackRegistration } from '../../../shared/model/instance-header.ts';
-import type { Instance } from '../../../shared/model/machine.ts';
-import { inService } from '../../../shared/model/maintenance.ts';
-import type { ChangeType, Registration } from '../../../shared/model/records.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
-import type { ChangeSourceCommand, RefusedItem, SourcePut } from '../../../shared/model/sources/source-commands.ts';
-import { asCopy } from '../../../shared/model/sources/source-puts.ts';
-import { registrationToJson } from '../../../shared/model/stored/logged-registration.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../../shared/replicated/instance-header.ts';
+import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import { inService } from '../../../shared/replicated/maintenance.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { ChangeType, Registration } from '../../../shared/replicated/records.ts';
+import type {
+  ChangeSourceCommand,
+  RefusedItem,
+  SourcePut,
+} from '../../../shared/replicated/sources/source-commands.ts';
+import { asCopy } from '../../../shared/replicated/sources/source-puts.ts';
+import { registrationToJson } from '../../../shared/replicated/stored/logged-registration.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { indexMemoryOf, memoryOfHeader } from '../catalog/packed-registration.ts';
 import { protectedRemainsOf } from '../drains/removed-drains.ts';

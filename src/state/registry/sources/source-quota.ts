@@ -1,7 +1,7 @@
 /** The shares of `max-instances` and `max-state-bytes` that sources may take. */
 
-import type { ChangeSourceCommand, Excess } from '../../../shared/model/sources/source-commands.ts';
-import { roomForNewInstances } from '../../../shared/model/stored/memory-estimate.ts';
+import type { ChangeSourceCommand, Excess } from '../../../shared/replicated/sources/source-commands.ts';
+import { roomForNewInstances } from '../../../shared/replicated/stored/memory-estimate.ts';
 
 type Amount = ChangeSourceCommand['quota'];
 

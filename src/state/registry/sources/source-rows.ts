@@ -1,14 +1,14 @@
-import type { Status } from '../../../shared/model/records.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Status } from '../../../shared/replicated/records.ts';
 import {
   countItemsOfCommand,
   type OpenSourceCommand,
   type SourceCommand,
-} from '../../../shared/model/sources/source-commands.ts';
-import { checkSourcePut } from '../../../shared/model/sources/source-puts.ts';
-import { maxItemsPerChange, type Omissions } from '../../../shared/model/sources/sources.ts';
-import { registrationFromJson, registrationToJson } from '../../../shared/model/stored/logged-registration.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+} from '../../../shared/replicated/sources/source-commands.ts';
+import { checkSourcePut } from '../../../shared/replicated/sources/source-puts.ts';
+import { maxItemsPerChange, type Omissions } from '../../../shared/replicated/sources/sources.ts';
+import { registrationFromJson, registrationToJson } from '../../../shared/replicated/stored/logged-registration.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import type { Table } from '../command-rows.ts';
 import { checkOpening, checkProgress } from './stored-source.ts';
 

@@ -23,11 +23,12 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { crossingOf } from '../../../shared/model/access/environments.ts';
-import { writeReason } from '../../../shared/model/causes/recorded-reasons.ts';
-import type { InstanceHeader } from '../../../shared/model/instance-header.ts';
-import type { Command, CommandRefusal, ExpiryItem, Instance } from '../../../shared/model/machine.ts';
-import type { InstanceKey } from '../../../shared/model/service.ts';
+import { crossingOf } from '../../../shared/replicated/access/environments.ts';
+import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Command, CommandRefusal, ExpiryItem, Instance } from '../../../shared/replicated/machine.ts';
+import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type {
   ChangeSourceCommand,
   DeleteSourceCommand,
@@ -35,9 +36,8 @@ import type {
   RefusedItem,
   SourceCommand,
   SourceResult,
-} from '../../../shared/model/sources/source-commands.ts';
-import { maxSources, type SourceRecord } from '../../../shared/model/sources/sources.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+} from '../../../shared/replicated/sources/source-commands.ts';
+import { maxSources, type SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { yieldsToCommand } from '../yielding-previews.ts';
 import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';

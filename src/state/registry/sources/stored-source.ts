@@ -1,9 +1,9 @@
 /** A source as the state and its snapshots store it, and what follows from its times. */
 
-import { datacenterKeywords, maxDistance } from '../../../shared/model/regions/datacenters.ts';
-import type { OpenSourceCommand } from '../../../shared/model/sources/source-commands.ts';
-import type { SourceRecord, SourceTimes } from '../../../shared/model/sources/sources.ts';
-import { serviceName } from '../../../shared/model/validation/registration-schemas.ts';
+import { datacenterKeywords, maxDistance } from '../../../shared/replicated/datacenters.ts';
+import type { OpenSourceCommand } from '../../../shared/replicated/sources/source-commands.ts';
+import type { SourceRecord, SourceTimes } from '../../../shared/replicated/sources/sources.ts';
+import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 
 export interface Holder {

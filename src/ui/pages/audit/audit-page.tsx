@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit.ts';
+import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit-service.ts';
 import { adminErrorText } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Loading } from '../../parts/frame/loading.tsx';

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { byDistance, sourceNow, useSources } from '../../parts/sources.ts';
 import { duration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';

@@ -1,4 +1,4 @@
-import { baseOf } from '../../../shared/model/environment-names.ts';
+import { baseOf } from '../../../shared/replicated/environment-names.ts';
 import type { GraphService } from '../../graph/shown-graph.ts';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { count, counted } from '../../parts/words.ts';

@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { IdentityRecord } from '../../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import type { StoredKey } from '../../consul/keys.ts';
 import type { EditableValue } from '../../consul/values.ts';
 

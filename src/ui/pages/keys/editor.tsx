@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { maxValueBytes } from '../../../shared/model/keys/keys.ts';
+import { maxValueBytes } from '../../../shared/replicated/keys/keys.ts';
 import { listablePrefix } from '../../consul/key-names.ts';
 import { readKey, writeKey } from '../../consul/keys.ts';
 import { type Format, isSameValue, toBytes } from '../../consul/values.ts';

@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
-import type { IdentityRecord } from '../../../shared/model/tokens.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
 import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
 import { listFolder } from '../../consul/keys.ts';

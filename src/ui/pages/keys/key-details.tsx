@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import type { IdentityRecord } from '../../../shared/model/tokens.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
 import { folderOf } from '../../consul/key-names.ts';
 import { deleteKey, readKey, type StoredKey } from '../../consul/keys.ts';

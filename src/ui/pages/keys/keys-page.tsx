@@ -1,5 +1,5 @@
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
-import type { IdentityRecord } from '../../../shared/model/tokens.ts';
 import { session } from '../../access/session.ts';
 import { foldersOf } from '../../consul/key-names.ts';
 import { readablePrefixes } from '../../consul/key-rights.ts';

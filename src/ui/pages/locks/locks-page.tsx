@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { LockRecord, LocksPage } from '../../../shared/model/locks/locks.ts';
+import type { LocksPage } from '../../../shared/model/locks/lock-service.ts';
+import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { useView } from '../../live/use-view.ts';
 import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';

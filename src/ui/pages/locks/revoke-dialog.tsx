@@ -1,5 +1,5 @@
-import { RegistryError } from '../../../shared/model/errors.ts';
-import type { LockRecord } from '../../../shared/model/locks/locks.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import type { IdentityRecord } from '../../../shared/model/tokens.ts';
 import { askConsul, freshness, readFailureText } from '../../consul/ask-consul.ts';
 import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
 import { useRead } from '../../consul/use-read.ts';

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { Shortfall } from '../../../shared/model/drains/guard.ts';
 import { shortfallIn } from '../../../shared/model/drains/refusal.ts';
+import type { Shortfall } from '../../../shared/replicated/drains/guard.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
 import { useView } from '../../live/use-view.ts';

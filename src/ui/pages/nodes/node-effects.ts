@@ -1,8 +1,8 @@
-import { environmentOf, shortfallOf } from '../../../shared/model/drains/guard.ts';
 import { shortfallText } from '../../../shared/model/drains/refusal.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { environmentOf, shortfallOf } from '../../../shared/replicated/drains/guard.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { withLabels } from '../../parts/actions/labelled-shortfall.ts';
 import { counted } from '../../parts/words.ts';
 import { type Effect, whereOf } from '../service/actions/effects.ts';

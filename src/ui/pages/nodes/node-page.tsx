@@ -1,6 +1,6 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
-import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/model/nodes/nodes.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';

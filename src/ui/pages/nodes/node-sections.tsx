@@ -1,9 +1,9 @@
-import type { CheckStatus } from '../../../shared/model/checks/checks.ts';
 import { isNotChecked, notChecked } from '../../../shared/model/checks/not-checked.ts';
-import { agentCheckId } from '../../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import type { CheckStatus } from '../../../shared/replicated/checks/checks.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText } from '../../parts/checks.tsx';
 import { Icon, type IconName } from '../../parts/icon.tsx';

@@ -1,9 +1,9 @@
 /** The words of the pages on nodes. The registry says which nodes have a problem, and these functions only show that. */
 
 import type { NodeProblem } from '../../../shared/model/nodes/node-problems.ts';
-import { type NodeRecord, nodeOfRecord } from '../../../shared/model/nodes/nodes.ts';
+import { type NodeRecord, nodeOfRecord } from '../../../shared/model/nodes/node-records.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { ShownVerdict } from '../../parts/shown-verdict.ts';
 
 export interface NodeWithVerdict extends NodeRecord, ShownVerdict {

@@ -1,5 +1,5 @@
 import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
-import { allNodes } from '../../../shared/model/nodes/nodes.ts';
+import { allNodes } from '../../../shared/model/nodes/node-records.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';

@@ -1,6 +1,6 @@
 import type { Problem } from '../../../shared/model/overview.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { CopyButton } from '../../parts/copy.tsx';

@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../shared/model/advice/commit-ability.ts';
 import { nextStep } from '../../../shared/model/advice/next-step.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import {
   isPartOfSilence,
   type NodeProblem,
@@ -10,6 +9,7 @@ import {
 } from '../../../shared/model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem } from '../../../shared/model/overview.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';

@@ -1,7 +1,7 @@
 import { Fragment } from 'preact';
-import { isProbed, needsHeartbeats } from '../../../shared/model/checks/checks.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
-import { isTakenAsUp } from '../../../shared/model/traffic.ts';
+import { isProbed, needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
+import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';

@@ -1,5 +1,5 @@
-import { isFurther } from '../../../shared/model/environment-names.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
 import { useSources } from '../../parts/sources.ts';

@@ -1,9 +1,9 @@
 import { useRef } from 'preact/hooks';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { allDatacenters } from '../../../shared/model/regions/datacenters.ts';
-import type { SourceRecord } from '../../../shared/model/sources/sources.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { allDatacenters } from '../../../shared/replicated/datacenters.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';

@@ -1,5 +1,5 @@
-import { endpointsOf } from '../../../shared/model/endpoints.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
 import { CopyButton } from '../../parts/copy.tsx';

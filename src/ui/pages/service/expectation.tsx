@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
-import { assumedEnvironment } from '../../../shared/model/records.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../../../shared/model/verdict.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';

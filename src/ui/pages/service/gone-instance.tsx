@@ -1,5 +1,5 @@
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
 import { silentNodeOf } from '../../../shared/model/nodes/node-problems.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';

@@ -1,9 +1,9 @@
 import type { DependencyGraph } from '../../../shared/model/dependencies.ts';
 import { belowMinimumText } from '../../../shared/model/drains/minimum-texts.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { countClause, usualOf } from '../../../shared/model/verdict.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { servingCount, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';

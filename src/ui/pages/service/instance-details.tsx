@@ -1,9 +1,9 @@
 import { type ComponentChildren, Fragment } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { fieldsOf } from '../../../shared/model/differences.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { fields, shownFields } from '../../../shared/model/stored/fields.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { fields, shownFields } from '../../../shared/replicated/stored/fields.ts';
 import { toolsIn } from '../../../shared/search/listed-tools.ts';
 import { fieldsOfChecks } from '../../parts/check-fields.ts';
 import { CopyButton } from '../../parts/copy.tsx';

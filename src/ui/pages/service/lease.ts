@@ -1,5 +1,5 @@
-import { isProbed, statusOfChecks } from '../../../shared/model/checks/checks.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import { isProbed, statusOfChecks } from '../../../shared/replicated/checks/checks.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 
 /** Tests whether the registry removes the instance after `ttl.remove_after` seconds without a heartbeat. */
 export function endsWithLease({

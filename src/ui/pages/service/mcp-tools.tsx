@@ -1,5 +1,5 @@
 import { useMemo, useRef } from 'preact/hooks';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { toolCountIn, toolsIn } from '../../../shared/search/listed-tools.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { count, counted } from '../../parts/words.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { count } from '../../parts/words.ts';
 

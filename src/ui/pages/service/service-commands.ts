@@ -1,5 +1,5 @@
-import { isFurther } from '../../../shared/model/environment-names.ts';
-import { assumedEnvironment, type InstanceRecord } from '../../../shared/model/records.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../shared/replicated/records.ts';
 import { imports, typeScriptImport } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
 

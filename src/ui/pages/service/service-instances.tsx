@@ -1,12 +1,12 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { hasOwnHeartbeats, isNotChecked, listOwnChecks, notChecked } from '../../../shared/model/checks/not-checked.ts';
-import { defaultWeight } from '../../../shared/model/maintenance.ts';
-import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import { nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
-import type { InstanceRecord, Ttl } from '../../../shared/model/records.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
+import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
+import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord, Ttl } from '../../../shared/replicated/records.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';

@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { nowMs } from '../../live/clock.ts';
 import { isLost, shownAtMs } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';

@@ -1,6 +1,6 @@
 import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
-import { isServing } from '../../../shared/model/traffic.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { ServingStep } from '../../parts/marked-steps.ts';
 
 /**

@@ -1,8 +1,8 @@
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
-import { needsHeartbeats } from '../../../shared/model/checks/checks.ts';
 import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
-import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
+import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
+import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { useView } from '../../live/use-view.ts';
 import { worstCheck } from '../../parts/checks.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';

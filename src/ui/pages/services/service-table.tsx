@@ -1,9 +1,9 @@
 import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';

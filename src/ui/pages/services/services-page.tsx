@@ -1,10 +1,11 @@
 import { useMemo, useRef } from 'preact/hooks';
-import { withLongNames } from '../../../shared/model/environment-names.ts';
-import { statedVersion } from '../../../shared/model/nodes/instance-names.ts';
 import type { Overview, Problem } from '../../../shared/model/overview.ts';
-import type { QueryableStatus } from '../../../shared/model/records.ts';
-import type { CatalogQuery, ServiceSummary } from '../../../shared/model/service.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { verdictsOf } from '../../../shared/model/verdict.ts';
+import { withLongNames } from '../../../shared/replicated/environment-names.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { CatalogQuery } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { QueryableStatus } from '../../../shared/replicated/records.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';

@@ -1,8 +1,8 @@
 import { Fragment } from 'preact';
 import { differences, fieldsOf } from '../../../shared/model/differences.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
-import { shownFields } from '../../../shared/model/stored/fields.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { shownFields } from '../../../shared/replicated/stored/fields.ts';
 import { fieldsOfChecks } from '../../parts/check-fields.ts';
 import { FieldLabel } from '../../parts/field-name.tsx';
 import { Since } from '../../parts/time.tsx';

@@ -1,5 +1,5 @@
 import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
-import type { ChangeType, QueryableStatus } from '../../../shared/model/records.ts';
+import type { ChangeType, QueryableStatus } from '../../../shared/replicated/records.ts';
 import { Dropdown, environmentOptions, NameFilter, TimeFilter } from '../../parts/tools.tsx';
 import { linkTo, type PageRoute, replaceRoute } from '../../route.ts';
 

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import type { CreatedToken } from '../../../shared/model/tokens.ts';
+import type { CreatedToken } from '../../../shared/model/access/token-service.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { counted } from '../../parts/words.ts';

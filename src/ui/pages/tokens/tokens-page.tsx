@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
-import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../shared/model/tokens.ts';
+import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../shared/model/access/token-service.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { adminErrorText } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Loading } from '../../parts/frame/loading.tsx';

@@ -1,5 +1,5 @@
-import type { Shortfall } from '../../../shared/model/drains/guard.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { Shortfall } from '../../../shared/replicated/drains/guard.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { clockTime } from '../time.tsx';
 import { count } from '../words.ts';
 import { withLabels } from './labelled-shortfall.ts';

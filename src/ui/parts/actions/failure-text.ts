@@ -1,5 +1,5 @@
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import { RegistryError } from '../../../shared/model/errors.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { registryUrl } from '../../registry-url.ts';
 

@@ -1,6 +1,6 @@
-import type { Shortfall } from '../../../shared/model/drains/guard.ts';
-import { instanceLabel } from '../../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { Shortfall } from '../../../shared/replicated/drains/guard.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 
 /** Replaces the ids in a refusal by names such as "web on h1", as far as the page knows the instances. */
 export function withLabels(shortfall: Shortfall, instances: readonly InstanceRecord[]): Shortfall {

@@ -1,5 +1,6 @@
-import { coversEnvironment } from '../../../shared/model/access/environments.ts';
-import { type IdentityRecord, matchesPattern } from '../../../shared/model/tokens.ts';
+import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
+import { coversEnvironment } from '../../../shared/replicated/access/environments.ts';
+import { matchesPattern } from '../../../shared/replicated/access/tokens.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
 import { useResponse } from '../../access/use-response.ts';

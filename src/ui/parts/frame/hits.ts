@@ -1,6 +1,6 @@
 import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
-import { standsForNodes } from '../../../shared/model/nodes/nodes.ts';
 import type { SearchHit } from '../../../shared/model/overview.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';

@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type ClusterEvent, disturbances } from '../../../shared/model/causes/cluster-events.ts';
+import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import type { ShownView } from '../../live/use-view.ts';
 import { Icon } from '../icon.tsx';
 import { clockTime, exactTime, isLongAgo, timeZone } from '../time.tsx';

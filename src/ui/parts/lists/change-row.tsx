@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
 import { commonDifferences, type Difference, differences } from '../../../shared/model/differences.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
-import { isForcedDrain } from '../../../shared/model/drains/forced.ts';
-import { isPreview } from '../../../shared/model/environment-names.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
-import { instanceLabel, statedVersion } from '../../../shared/model/nodes/instance-names.ts';
-import { isNodeInstance, nodeNameOf } from '../../../shared/model/nodes/nodes.ts';
+import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';

@@ -1,5 +1,5 @@
 import type { Difference } from '../../../shared/model/differences.ts';
-import type { InstanceRecord } from '../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 
 type Presumption = NonNullable<InstanceRecord['presumed']>;
 

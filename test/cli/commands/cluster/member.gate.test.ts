@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
 import { operatorFor, type RestTestServer, startInside } from '../../../server/api/servers.ts';
 import { run } from '../../command-line.ts';

@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import type { Environment, InstanceRecord } from '../../../../src/shared/model/records.ts';
+import type { Environment, InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { call } from '../../../harness/rest.ts';

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import type { Environment } from '../../../../src/shared/model/records.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { type CommandSurroundings, run } from '../../command-line.ts';
 import { recordOf, ScriptedMember } from '../../scripted-member.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { ClusterEvent } from '../../../../src/shared/model/causes/cluster-events.ts';
 import type { PastChange } from '../../../../src/shared/model/history.ts';
+import type { ClusterEvent } from '../../../../src/shared/replicated/causes/cluster-events.ts';
 import { run } from '../../command-line.ts';
 import { recordOf, ScriptedMember } from '../../scripted-member.ts';
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import type { Environment } from '../../../../src/shared/model/records.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
 import { connectAgent } from '../../../server/api/mcp/agent.ts';

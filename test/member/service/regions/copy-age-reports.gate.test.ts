@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
-import type { WatchEvent } from '../../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import type { WatchQuery } from '../../../../src/shared/model/service.ts';
 import { useIdleClock } from '../../../client/idle-clock.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';

@@ -7,9 +7,9 @@ import {
 } from '../../../../src/member/service/regions/merged-searches.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
 import { defaultTtlPolicy } from '../../../../src/shared/model/lease-times.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
 import { nearestInstances } from '../../../../src/shared/model/regions/nearest.ts';
-import { parseRegistration } from '../../../../src/shared/model/validation/validation.ts';
+import { parseRegistration } from '../../../../src/shared/model/validation/instance-requests.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { Page } from '../../../../src/state/registry/catalog/page.ts';
 

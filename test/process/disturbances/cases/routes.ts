@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { InstanceRecord } from '../../../../src/shared/model/records.ts';
+import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { fastProgram } from '../../../harness/cluster.ts';
 import { canMakeHosts, type Host, Network } from '../../host-agent/network.ts';
 import { until } from '../../released-packages/load.ts';

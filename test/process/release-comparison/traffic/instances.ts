@@ -1,7 +1,7 @@
 /** The writes of programs that use Manifest's own APIs, over REST and gRPC. */
 
-import { environmentSpelled } from '../../../../src/shared/model/environment-names.ts';
-import { assumedEnvironment, type InstanceRecord } from '../../../../src/shared/model/records.ts';
+import { environmentSpelled } from '../../../../src/shared/replicated/environment-names.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import type { SimulatedRandom } from '../../../simulation/random.ts';
 import type { Life } from '../../../visibility/history.ts';
 import { chosen, grpc, http, type Step, type StepOptions } from '../steps.ts';

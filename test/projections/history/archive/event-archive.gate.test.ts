@@ -14,7 +14,7 @@ import {
   sized,
 } from '../../../../src/projections/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../../src/projections/history/archive/event-archive.ts';
-import type { RegistryEvent } from '../../../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { listed } from '../../../state/registry/instances.ts';
 

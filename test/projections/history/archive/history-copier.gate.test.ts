@@ -11,7 +11,7 @@ import { sized } from '../../../../src/projections/history/archive/archive-pages
 import { EventArchive } from '../../../../src/projections/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../../src/projections/history/archive/history-copier.ts';
 import { encodeEvents } from '../../../../src/projections/history/event-page.ts';
-import type { RegistryEvent } from '../../../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
 import { listed } from '../../../state/registry/instances.ts';
 

@@ -9,7 +9,7 @@ import { History } from '../../../../src/projections/history/history.ts';
 import { Scheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import type { HistoryQuery } from '../../../../src/shared/model/history.ts';
-import type { RegistryEvent } from '../../../../src/shared/model/machine.ts';
+import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';

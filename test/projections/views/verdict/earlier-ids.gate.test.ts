@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
-import { writeReason } from '../../../../src/shared/model/causes/recorded-reasons.ts';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
-import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
+import { writeReason } from '../../../../src/shared/replicated/causes/recorded-reasons.ts';
+import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
+import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { Stage } from '../../roster/stage.ts';

@@ -1,12 +1,12 @@
 import { expect } from 'vitest';
 import type { Records } from '../../../../src/projections/views/verdict/index.ts';
 import type { Cause } from '../../../../src/shared/model/causes/explanation.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
-import type { Environment } from '../../../../src/shared/model/records.ts';
-import type { ChangeSourceCommand } from '../../../../src/shared/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/model/sources/sources.ts';
-import { isTakenAsUp } from '../../../../src/shared/model/traffic.ts';
+import { sourcePutOf } from '../../../../src/shared/model/sources/instance-puts.ts';
+import { isTakenAsUp } from '../../../../src/shared/replicated/conditions.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
+import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/replicated/sources/sources.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

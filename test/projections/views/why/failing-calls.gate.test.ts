@@ -3,7 +3,7 @@ import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import type { ServiceFact } from '../../../../src/shared/model/causes/service-facts.ts';
-import { agentService, nodeKey } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentService, nodeKey } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { impactOf } from '../../../../src/ui/pages/problem-summary.ts';
 import { shownVerdict } from '../../../../src/ui/parts/shown-verdict.ts';
 import { registration } from '../../../harness/machine-driver.ts';

@@ -6,8 +6,8 @@ import { describingChanges } from '../../../../src/projections/history/past-chan
 import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import type { RegistryEvent } from '../../../../src/shared/model/machine.ts';
-import { agentService } from '../../../../src/shared/model/nodes/nodes.ts';
+import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
+import { agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

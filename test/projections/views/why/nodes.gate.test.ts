@@ -6,7 +6,7 @@ import { searching } from '../../../../src/projections/views/search.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import type { HostedCheck, HostedInstance } from '../../../../src/shared/model/nodes/hosted.ts';
-import { agentCheckId, agentService } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentCheckId, agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

@@ -6,7 +6,7 @@ import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import { tooFewInstances } from '../../../../src/shared/model/drains/refusal.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
-import { agentService } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { World } from '../verdict/world.ts';
 

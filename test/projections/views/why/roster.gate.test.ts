@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import { agentService } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

@@ -2,9 +2,9 @@ import { beforeEach, expect, test } from 'vitest';
 import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import type { Cause } from '../../../../src/shared/model/causes/explanation.ts';
-import type { ChangeSourceCommand } from '../../../../src/shared/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/model/sources/sources.ts';
+import { sourcePutOf } from '../../../../src/shared/model/sources/instance-puts.ts';
+import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/replicated/sources/sources.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

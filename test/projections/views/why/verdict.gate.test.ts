@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { sourcePutOf } from '../../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes } from '../../../../src/shared/model/sources/sources.ts';
+import { sourcePutOf } from '../../../../src/shared/model/sources/instance-puts.ts';
+import { defaultSourceTimes } from '../../../../src/shared/replicated/sources/sources.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 

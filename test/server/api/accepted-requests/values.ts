@@ -1,4 +1,4 @@
-import { mainInterfaceKey } from '../../../../src/shared/model/endpoints.ts';
+import { mainInterfaceKey } from '../../../../src/shared/replicated/endpoints.ts';
 import { type RandomInteger, seededRandom } from '../../../consensus/raft/harness/random.ts';
 
 export const nodes = ['db-1', 'DB-1', 'db-2', 'web.example.com'];

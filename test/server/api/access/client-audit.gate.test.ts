@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { AuditEntry } from '../../../../src/shared/model/access/audit.ts';
+import type { AuditEntry } from '../../../../src/shared/model/access/audit-service.ts';
 import { adminToken, type Secured, startSecured } from '../../security/secured.ts';
 
 let member: Secured;

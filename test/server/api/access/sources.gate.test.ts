@@ -8,7 +8,7 @@ import {
   maxItemsPerChange,
   type SourceChange,
   type SourceRecord,
-} from '../../../../src/shared/model/sources/sources.ts';
+} from '../../../../src/shared/replicated/sources/sources.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Identity } from '../../../../src/server/api/access/identity.ts';
 import { visibilityOf } from '../../../../src/server/api/access/token-visibility.ts';
-import { showsEnvironment, visibilityOfLookup } from '../../../../src/shared/model/visibility.ts';
+import { visibilityOfLookup } from '../../../../src/shared/model/visibility.ts';
+import { showsEnvironment } from '../../../../src/shared/replicated/queries/visible-filter.ts';
 
 const further = ['staging-qa', 'pr-1-on-staging', 'ann-on-staging-qa'] as const;
 

@@ -6,7 +6,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Budget } from '../../../../src/server/api/admission/budget.ts';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { maxKeyBytes, maxValueBytes } from '../../../../src/shared/model/keys/keys.ts';
+import { maxKeyBytes, maxValueBytes } from '../../../../src/shared/replicated/keys/keys.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { sendRaw, transactionOf } from './key-requests.ts';
 

@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import type { SourceInstance } from '../../../../src/shared/model/sources/sources.ts';
+import type { SourceInstance } from '../../../../src/shared/replicated/sources/sources.ts';
 import { startMember } from './dns-member.ts';
 
 /** A member of the region `dc1` with empty copies of the regions `us` and `asia`, of which `us` is nearer. */

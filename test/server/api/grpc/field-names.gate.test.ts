@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { inTermsOfMessages } from '../../../../src/server/api/grpc/field-names.ts';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { startGrpc } from '../servers.ts';
 import { RawClient } from './grpc-calls.ts';
 

@@ -2,7 +2,7 @@ import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { Client, credentials, Metadata, type MethodDefinition, type ServiceError, type status } from '@grpc/grpc-js';
 import { fromTrailer } from '../../../../src/shared/grpc-messages/error-detail.ts';
 import { findMethod } from '../../../../src/shared/grpc-messages/protocol.ts';
-import type { RegistryError } from '../../../../src/shared/model/errors.ts';
+import type { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 
 export type GrpcAnswer =
   | { readonly response: Record<string, unknown>; readonly trailer: Metadata }

@@ -5,7 +5,7 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest
 import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { errorTable } from '../../../../src/server/api/error-table.ts';
 import { serviceOf } from '../../../../src/shared/grpc-messages/protocol.ts';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { Conversation } from '../http/conversation.ts';

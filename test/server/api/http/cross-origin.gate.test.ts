@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { send } from '../http.ts';
 import { type RestTestServer, startInFront, startInside } from '../servers.ts';

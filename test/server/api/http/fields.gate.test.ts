@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { parseFields } from '../../../../src/server/api/http/fields.ts';
 import { fieldsSchema } from '../../../../src/server/api/rest/contract/record-fields.ts';
-import { shownFields } from '../../../../src/shared/model/stored/fields.ts';
+import { shownFields } from '../../../../src/shared/replicated/stored/fields.ts';
 
 test('thousands of unknown fields are rejected without a check of each', () => {
   const check = vi.spyOn(fieldsSchema, 'safeParse');

@@ -7,7 +7,7 @@ import { recordsJson } from '../../../../src/server/api/record-json.ts';
 import { RegistrationMemory } from '../../../../src/server/api/registration-memory.ts';
 import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
-import type { InstanceRecord, Registration } from '../../../../src/shared/model/records.ts';
+import type { InstanceRecord, Registration } from '../../../../src/shared/replicated/records.ts';
 import { toRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { MachineDriver } from '../../../harness/machine-driver.ts';
 

@@ -7,7 +7,7 @@ import { createRestServer } from '../../../../src/server/api/rest/server.ts';
 import { Scheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
-import { agentService, nodeKey } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentService, nodeKey } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { MemoryCluster } from '../../../member/memory-cluster.ts';
 import { World } from '../../../projections/views/verdict/world.ts';
 import { startInFront } from '../servers.ts';

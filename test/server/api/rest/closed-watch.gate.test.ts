@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import net, { type AddressInfo, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import type { WatchEvent } from '../../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { startInside } from '../servers.ts';
 

@@ -9,10 +9,11 @@ import type { OpenApiParameter } from '../../../../src/server/api/rest/contract/
 import { enrolNode } from '../../../../src/server/api/rest/contract/token-operations.ts';
 import { exampleOf, resolveParameter } from '../../../../src/server/api/rest/request-example.ts';
 import { createRestServer } from '../../../../src/server/api/rest/server.ts';
-import type { NodeInvitationService } from '../../../../src/shared/model/access/node-invitations.ts';
-import { type ErrorCode, RegistryError } from '../../../../src/shared/model/errors.ts';
-import type { ChangeEvent, InstanceRecord } from '../../../../src/shared/model/records.ts';
-import type { TokenService } from '../../../../src/shared/model/tokens.ts';
+import type { NodeInvitationService } from '../../../../src/shared/model/access/node-invitation-service.ts';
+import type { TokenService } from '../../../../src/shared/model/access/token-service.ts';
+import type { ChangeEvent } from '../../../../src/shared/model/results.ts';
+import { type ErrorCode, RegistryError } from '../../../../src/shared/replicated/errors.ts';
+import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { type OpenedEvents, openEvents } from '../../../harness/event-source.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';

@@ -4,10 +4,10 @@ import { type TargetGroup, targetOf, textsOf } from '../../../../src/server/api/
 import { listPages } from '../../../../src/server/api/rest/list-pages.ts';
 import { createRestServer } from '../../../../src/server/api/rest/server.ts';
 import { createLogger } from '../../../../src/server/config/logger.ts';
-import { RegistryError } from '../../../../src/shared/model/errors.ts';
 import { cursorAfter } from '../../../../src/shared/model/queries/cursor.ts';
-import type { InstanceRecord, Metadata } from '../../../../src/shared/model/records.ts';
 import type { InstancePage, ListQuery, ReadResponse } from '../../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
+import type { InstanceRecord, Metadata } from '../../../../src/shared/replicated/records.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { send } from '../http.ts';
 import { type RestTestServer, startInFront, startInside } from '../servers.ts';

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { HistoryPage } from '../../../../src/shared/model/history.ts';
-import type { HeartbeatsResult, InstanceRecord, RegistrationResult } from '../../../../src/shared/model/records.ts';
+import type { HeartbeatsResult } from '../../../../src/shared/model/results.ts';
+import type { InstanceRecord, RegistrationResult } from '../../../../src/shared/replicated/records.ts';
 import {
   badRegistrations,
   badRequests,

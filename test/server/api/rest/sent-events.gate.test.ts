@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { WatchEvent } from '../../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import { isKept } from '../../../garbage.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { FakeRegistry } from '../fake-registry.ts';

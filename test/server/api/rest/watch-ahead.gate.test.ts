@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { WatchEvent } from '../../../../src/shared/model/records.ts';
+import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
 import { Conversation } from '../http/conversation.ts';
 import { startInside } from '../servers.ts';

@@ -3,7 +3,7 @@
 import { beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { metaProblems } from '../../../../src/shared/consul/mapping.ts';
-import type { Environment } from '../../../../src/shared/model/records.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { TestRegions } from '../../../../src/testing/test-regions.ts';
 import { call } from '../../../harness/rest.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';

@@ -1,7 +1,7 @@
 /** Generated: each selector goes through each interface, for services whose instances cover the combinations of labels. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Environment } from '../../../../src/shared/model/records.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { call } from '../../../harness/rest.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { type Asked, interfacesAt, numbersIn, openWays, type Way } from './ways.ts';

@@ -6,8 +6,8 @@ import { ManifestClient as GrpcClient } from '../../../../src/client/grpc/index.
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { readOptions } from '../../../../src/server/config/options.ts';
 import { metaProblems } from '../../../../src/shared/consul/mapping.ts';
-import type { Environment } from '../../../../src/shared/model/records.ts';
-import { checkRegistrationValues } from '../../../../src/shared/model/validation/validation.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
+import { checkRegistrationValues } from '../../../../src/shared/replicated/validation/validation.ts';
 import { exportedInstances } from '../../../../src/sync/kubernetes/exported-instances.ts';
 import { importedSlices } from '../../../../src/sync/kubernetes/imported-slices.ts';
 import { run } from '../../../cli/command-line.ts';

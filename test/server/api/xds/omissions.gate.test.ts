@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { maxOmissions, sameOmissionMs, XdsOmissions } from '../../../../src/member/status/xds-omissions.ts';
 import { hashOf, newToken } from '../../../../src/server/api/access/secrets.ts';
 import { finding } from '../../../../src/shared/model/advice/sentences.ts';
-import { parseTokenRequest } from '../../../../src/shared/model/validation/token-request.ts';
+import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
 import { run } from '../../../cli/command-line.ts';
 import { call } from '../../../harness/rest.ts';
 import { patienceMs } from '../../../harness/wait-for.ts';

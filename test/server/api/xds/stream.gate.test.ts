@@ -5,7 +5,7 @@ import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import type { ApiOptions } from '../../../../src/server/api/api-options.ts';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
 import { firstRequestMs, maxNames } from '../../../../src/server/api/xds/stream.ts';
-import { parseTokenRequest } from '../../../../src/shared/model/validation/token-request.ts';
+import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, nodeWithToken, serveXds } from './xds-client.ts';

@@ -10,7 +10,7 @@ import { onTestFinished } from 'vitest';
 import type { Identity } from '../../../../src/server/api/access/identity.ts';
 import { jwtIssuers } from '../../../../src/server/config/security/jwt-issuers.ts';
 import { Workloads } from '../../../../src/server/security/workloads.ts';
-import type { RegistryError } from '../../../../src/shared/model/errors.ts';
+import type { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 
 export const inSeconds = (seconds: number) => Math.floor(Date.now() / 1_000) + seconds;
 

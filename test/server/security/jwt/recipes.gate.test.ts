@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { readOptions } from '../../../../src/server/config/options.ts';
-import { matchesPattern } from '../../../../src/shared/model/tokens.ts';
+import { matchesPattern } from '../../../../src/shared/replicated/access/tokens.ts';
 import { newKey, saved, trusting } from './issuer.ts';
 
 const key = await newKey('k', 'RS256');

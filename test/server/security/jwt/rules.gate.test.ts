@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { type Identity, toIdentityRecord } from '../../../../src/server/api/access/identity.ts';
 import { readOptions } from '../../../../src/server/config/options.ts';
-import { type ReadLimit, seesShared } from '../../../../src/shared/model/access/read-limits.ts';
-import { identityText } from '../../../../src/shared/model/tokens.ts';
+import { identityText } from '../../../../src/shared/model/access/token-service.ts';
+import { type ReadLimit, seesShared } from '../../../../src/shared/replicated/access/read-limits.ts';
 import { inSeconds, newKey, saved, trusting } from './issuer.ts';
 
 const key = await newKey('k');

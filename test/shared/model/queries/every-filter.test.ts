@@ -9,7 +9,7 @@ import {
   instanceFilters,
   parametersOf,
 } from '../../../../src/shared/model/queries/query-parameters.ts';
-import type { InstanceFilter } from '../../../../src/shared/model/service.ts';
+import type { InstanceFilter } from '../../../../src/shared/replicated/queries/catalog-queries.ts';
 import { TestRegions } from '../../../../src/testing/test-regions.ts';
 import { startMemberApis } from '../../../server/api/access/member-apis.ts';
 

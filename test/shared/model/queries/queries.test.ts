@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type ErrorCode, RegistryError } from '../../../../src/shared/model/errors.ts';
 import { parseConsistency, parseInstanceFilter, parseListQuery } from '../../../../src/shared/model/queries/queries.ts';
+import { type ErrorCode, RegistryError } from '../../../../src/shared/replicated/errors.ts';
 
 function refusal(work: () => unknown): RegistryError {
   try {

@@ -1,10 +1,10 @@
 import { describe, expect, test, vi } from 'vitest';
 import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
-import { matches } from '../../../../src/shared/model/queries/filters.ts';
-import type { Environment, QueryableStatus, Status } from '../../../../src/shared/model/records.ts';
-import type { InstanceFilter } from '../../../../src/shared/model/service.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { InstanceFilter } from '../../../../src/shared/replicated/queries/catalog-queries.ts';
+import { matches } from '../../../../src/shared/replicated/queries/filters.ts';
+import type { Environment, QueryableStatus, Status } from '../../../../src/shared/replicated/records.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { IdOrder } from '../../../../src/state/registry/catalog/id-order.ts';
 import { ListedService } from '../../../../src/state/registry/catalog/listed-service.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import type { Registration } from '../../../../src/shared/model/records.ts';
+import type { Registration } from '../../../../src/shared/replicated/records.ts';
 import { type Cacheable, neverRead, ObjectCache } from '../../../../src/state/registry/catalog/object-cache.ts';
 import { PackedRegistration } from '../../../../src/state/registry/catalog/packed-registration.ts';
 import { columnsLevel, latestLevel } from '../../../../src/state/registry/levels.ts';

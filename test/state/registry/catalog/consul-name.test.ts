@@ -1,7 +1,7 @@
 /** The guard of drains decides by `PackedRegistration.consulName`, so these results change only with a feature level. */
 
 import { expect, test, vi } from 'vitest';
-import { registrationFromJson } from '../../../../src/shared/model/stored/logged-registration.ts';
+import { registrationFromJson } from '../../../../src/shared/replicated/stored/logged-registration.ts';
 import { type PackedRegistration, pack } from '../../../../src/state/registry/catalog/packed-registration.ts';
 
 const head = { name: 'pay-api', id: 'east-1', version: '1.0.0', interfaces: { CLI: 'pay' } };

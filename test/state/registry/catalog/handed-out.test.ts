@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { captureOf, instancesIn } from '../../../harness/machine-driver.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { isStatusOnly } from '../../../../src/projections/history/watching.ts';
-import type { RegistrationHeader } from '../../../../src/shared/model/instance-header.ts';
-import type { Instance, RegistryEvent } from '../../../../src/shared/model/machine.ts';
+import type { RegistrationHeader } from '../../../../src/shared/replicated/instance-header.ts';
+import type { Instance, RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { LeaseTable } from '../../../../src/state/registry/catalog/lease-table.ts';
 import { instanceOf, pack } from '../../../../src/state/registry/catalog/packed-registration.ts';

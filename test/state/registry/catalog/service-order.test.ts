@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ApplyOutcome } from '../../../../src/shared/model/machine.ts';
+import type { ApplyOutcome } from '../../../../src/shared/replicated/machine.ts';
 import { serviceOrderLevel } from '../../../../src/state/registry/levels.ts';
 import { captureOf, MachineDriver, throughSnapshot } from '../../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../sources/source-commands.ts';

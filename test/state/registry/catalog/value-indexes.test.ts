@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { matchesAs } from '../../../../src/shared/model/queries/filters.ts';
-import type { Environment, Registration } from '../../../../src/shared/model/records.ts';
-import type { InstanceFilter } from '../../../../src/shared/model/service.ts';
+import type { InstanceFilter } from '../../../../src/shared/replicated/queries/catalog-queries.ts';
+import { matchesAs } from '../../../../src/shared/replicated/queries/filters.ts';
+import type { Environment, Registration } from '../../../../src/shared/replicated/records.ts';
 import { pack } from '../../../../src/state/registry/catalog/packed-registration.ts';
 import { Postings } from '../../../../src/state/registry/catalog/postings.ts';
 import { ValueIndexes } from '../../../../src/state/registry/catalog/value-indexes.ts';

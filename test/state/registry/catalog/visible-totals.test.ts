@@ -1,9 +1,10 @@
 /** A list counts its visible instances by service, without a scan. Its pages must equal those of a catalog without the others. */
 
 import { expect, test } from 'vitest';
-import type { Environment } from '../../../../src/shared/model/records.ts';
-import type { InstanceFilter, InstanceKey } from '../../../../src/shared/model/service.ts';
-import { defaultVisibility, naming, type Visibility, withVisibility } from '../../../../src/shared/model/visibility.ts';
+import { defaultVisibility, naming, withVisibility } from '../../../../src/shared/model/visibility.ts';
+import type { InstanceFilter, InstanceKey } from '../../../../src/shared/replicated/queries/catalog-queries.ts';
+import type { Visibility } from '../../../../src/shared/replicated/queries/visible-filter.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { Catalog } from '../../../../src/state/registry/catalog/catalog.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { listed } from '../instances.ts';

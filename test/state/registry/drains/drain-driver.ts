@@ -1,12 +1,12 @@
 import { expect } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
 import { shortfallText } from '../../../../src/shared/model/drains/refusal.ts';
-import type { RestartRun } from '../../../../src/shared/model/drains/runs.ts';
-import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../../src/shared/model/machine.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
-import { agentService } from '../../../../src/shared/model/nodes/nodes.ts';
-import type { MaintenanceUpdate, Registration } from '../../../../src/shared/model/records.ts';
+import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
+import type { RestartRun } from '../../../../src/shared/replicated/drains/runs.ts';
+import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../../src/shared/replicated/machine.ts';
+import { agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
+import type { MaintenanceUpdate, Registration } from '../../../../src/shared/replicated/records.ts';
 import type { RegistryLimits } from '../../../../src/state/registry/memories.ts';
 import { entry, hashOf, MachineDriver, registration, throughSnapshot } from '../../../harness/machine-driver.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { shortfallOf } from '../../../../src/shared/model/drains/guard.ts';
-import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
+import { shortfallOf } from '../../../../src/shared/replicated/drains/guard.ts';
+import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { SimulatedRandom } from '../../../simulation/random.ts';
 import { endOf, ofRun } from './drain-driver.ts';

@@ -1,12 +1,12 @@
 import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
 import { nativeId } from '../../../../src/shared/model/consul/native-names.ts';
-import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
-import type { Registration } from '../../../../src/shared/model/records.ts';
+import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
+import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { Registration } from '../../../../src/shared/replicated/records.ts';
 
 import { registration } from '../../../harness/machine-driver.ts';
 import { DrainDriver } from './drain-driver.ts';

@@ -1,8 +1,8 @@
 /** The ids that must keep their traffic, although they share an address with a drained one. */
 
 import { describe, expect, test } from 'vitest';
-import { writeReason } from '../../../../src/shared/model/causes/recorded-reasons.ts';
-import { processesLevel } from '../../../../src/shared/model/drains/processes.ts';
+import { writeReason } from '../../../../src/shared/replicated/causes/recorded-reasons.ts';
+import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
 import { endOf, ofRun } from './drain-driver.ts';
 import { drain, Programs, undo, type Way } from './programs-driver.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { shortfallOf } from '../../../../src/shared/model/drains/guard.ts';
-import type { Instance } from '../../../../src/shared/model/machine.ts';
-import type { Metadata } from '../../../../src/shared/model/records.ts';
+import { shortfallOf } from '../../../../src/shared/replicated/drains/guard.ts';
+import type { Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { Metadata } from '../../../../src/shared/replicated/records.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { serversLevel } from '../../../../src/state/registry/levels.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
-import { agentService } from '../../../../src/shared/model/nodes/nodes.ts';
+import { agentService } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import { DrainDriver } from './drain-driver.ts';
 
 function host(machine: DrainDriver, node: string, service: Record<string, unknown> | null): string {

@@ -1,5 +1,5 @@
-import type { ApplyOutcome, Instance } from '../../../../src/shared/model/machine.ts';
-import type { Registration } from '../../../../src/shared/model/records.ts';
+import type { ApplyOutcome, Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { Registration } from '../../../../src/shared/replicated/records.ts';
 import { latestLevel } from '../../../../src/state/registry/levels.ts';
 import type { RegistryState } from '../../../../src/state/registry/registry-state.ts';
 import { MachineDriver, registration } from '../../../harness/machine-driver.ts';

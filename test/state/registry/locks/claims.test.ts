@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
-import { maxClaims, maxClaimsPerLock } from '../../../../src/shared/model/locks/locks.ts';
-import type { Command } from '../../../../src/shared/model/machine.ts';
+import { maxClaims, maxClaimsPerLock } from '../../../../src/shared/replicated/locks/locks.ts';
+import type { Command } from '../../../../src/shared/replicated/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { bytesOf, captureOf, decodeCapture, entry, MachineDriver, stateOf } from '../../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';

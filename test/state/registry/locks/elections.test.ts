@@ -3,9 +3,9 @@ import { reasonOf } from '../../../../src/projections/history/change-reasons.ts'
 import { decodeEvents, encodeEvents } from '../../../../src/projections/history/event-page.ts';
 import { concerns, toChangeEvent } from '../../../../src/projections/history/watching.ts';
 import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
-import type { ApplyOutcome, Instance } from '../../../../src/shared/model/machine.ts';
-import type { Registration } from '../../../../src/shared/model/records.ts';
+import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
+import type { ApplyOutcome, Instance } from '../../../../src/shared/replicated/machine.ts';
+import type { Registration } from '../../../../src/shared/replicated/records.ts';
 import { captureOf, hashOf, stateOf, throughSnapshot, ttl } from '../../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 import { Candidates } from './candidates.ts';

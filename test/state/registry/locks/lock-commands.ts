@@ -1,5 +1,5 @@
-import type { SessionRequest } from '../../../../src/shared/model/keys/sessions.ts';
-import type { ClaimLockCommand } from '../../../../src/shared/model/leases/lease-commands.ts';
+import type { SessionRequest } from '../../../../src/shared/replicated/keys/sessions.ts';
+import type { ClaimLockCommand } from '../../../../src/shared/replicated/locks/lease-commands.ts';
 
 export const claimIdOf = (owner: string): string => owner.padEnd(16, '_');
 

@@ -1,7 +1,7 @@
-import type { KeyEntry, KeyOperation } from '../../../../src/shared/model/keys/keys.ts';
-import type { SessionRequest } from '../../../../src/shared/model/keys/sessions.ts';
-import type { ClaimLockCommand } from '../../../../src/shared/model/leases/lease-commands.ts';
-import type { CommandResult } from '../../../../src/shared/model/machine.ts';
+import type { KeyEntry, KeyOperation } from '../../../../src/shared/replicated/keys/keys.ts';
+import type { SessionRequest } from '../../../../src/shared/replicated/keys/sessions.ts';
+import type { ClaimLockCommand } from '../../../../src/shared/replicated/locks/lease-commands.ts';
+import type { CommandResult } from '../../../../src/shared/replicated/machine.ts';
 import { locksLevel } from '../../../../src/state/registry/levels.ts';
 import { MachineDriver } from '../../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';

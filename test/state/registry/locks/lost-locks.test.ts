@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { maxSessions } from '../../../../src/shared/model/keys/sessions.ts';
+import { maxSessions } from '../../../../src/shared/replicated/keys/sessions.ts';
 import { lostLockBytesLevel } from '../../../../src/state/registry/levels.ts';
 import { LostLocks, maxLostLockBytes } from '../../../../src/state/registry/locks/lost-locks.ts';
 import { hashOf, throughSnapshot } from '../../../harness/machine-driver.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { maxSessions, type SessionRequest } from '../../../../src/shared/model/keys/sessions.ts';
+import { maxSessions, type SessionRequest } from '../../../../src/shared/replicated/keys/sessions.ts';
 import { sessionReservesLevel } from '../../../../src/state/registry/locks/session-reserves.ts';
 import { throughSnapshot } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';

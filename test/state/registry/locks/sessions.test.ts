@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { completeChecks } from '../../../../src/shared/model/checks/check-schemas.ts';
-import type { CheckStatus } from '../../../../src/shared/model/checks/checks.ts';
-import type { Command } from '../../../../src/shared/model/machine.ts';
+import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
+import type { CheckStatus } from '../../../../src/shared/replicated/checks/checks.ts';
+import type { Command } from '../../../../src/shared/replicated/machine.ts';
 import { entry, hashOf, registration, throughSnapshot, ttl } from '../../../harness/machine-driver.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';
 

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../../../src/shared/base/slices.ts';
-import type { Command } from '../../../../src/shared/model/machine.ts';
-import type { ChangeSourceCommand } from '../../../../src/shared/model/sources/source-commands.ts';
-import { asCopy } from '../../../../src/shared/model/sources/source-puts.ts';
+import type { Command } from '../../../../src/shared/replicated/machine.ts';
+import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
+import { asCopy } from '../../../../src/shared/replicated/sources/source-puts.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { copiedDependenciesLevel, sourcesLevel } from '../../../../src/state/registry/levels.ts';

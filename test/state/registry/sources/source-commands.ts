@@ -1,12 +1,12 @@
 /** Builds the commands for sources, with defaults for everything that a test does not name. */
 
+import { sourcePutOf } from '../../../../src/shared/model/sources/instance-puts.ts';
 import type {
   ChangeSourceCommand,
   OpenSourceCommand,
   SourcePut,
-} from '../../../../src/shared/model/sources/source-commands.ts';
-import { sourcePutOf } from '../../../../src/shared/model/sources/source-puts.ts';
-import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/model/sources/sources.ts';
+} from '../../../../src/shared/replicated/sources/source-commands.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/replicated/sources/sources.ts';
 
 export function opening(name: string, changes: Partial<OpenSourceCommand> = {}): OpenSourceCommand {
   const holder = { holder: 'sync-1', holderId: 'first' };

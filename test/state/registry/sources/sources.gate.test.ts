@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { reasonOf } from '../../../../src/projections/history/change-reasons.ts';
 import { recordsJson } from '../../../../src/server/api/record-json.ts';
-import type { Command } from '../../../../src/shared/model/machine.ts';
-import type { ChangeSourceCommand } from '../../../../src/shared/model/sources/source-commands.ts';
-import { maxSources } from '../../../../src/shared/model/sources/sources.ts';
+import type { Command } from '../../../../src/shared/replicated/machine.ts';
+import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
+import { maxSources } from '../../../../src/shared/replicated/sources/sources.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { sourcesLevel } from '../../../../src/state/registry/levels.ts';

@@ -2,8 +2,8 @@
 
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import type { KeyEntry } from '../../../../shared/model/keys/keys.ts';
-import type { Session } from '../../../../shared/model/keys/sessions.ts';
+import type { KeyEntry } from '../../../../shared/replicated/keys/keys.ts';
+import type { Session } from '../../../../shared/replicated/keys/sessions.ts';
 import type { RestReply } from '../../http/route.ts';
 
 /** A longer response is sent in parts of about this size, so that it neither blocks the event loop nor fills the heap. */

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
-import { RegistryError } from '../../../../shared/model/errors.ts';
-import { type KeyEntry, type KeyOperation, maxValueBytes } from '../../../../shared/model/keys/keys.ts';
-import { isWrite } from '../../../../shared/model/keys/transactions.ts';
+import { RegistryError } from '../../../../shared/replicated/errors.ts';
+import { type KeyEntry, type KeyOperation, maxValueBytes } from '../../../../shared/replicated/keys/keys.ts';
+import { isWrite } from '../../../../shared/replicated/keys/transactions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
 import { type Operation, operations } from '../../operations.ts';

@@ -1,7 +1,7 @@
 import { parseSessionBody } from '../../../../shared/consul/session-body.ts';
-import { RegistryError } from '../../../../shared/model/errors.ts';
-import type { Session } from '../../../../shared/model/keys/sessions.ts';
 import { claimParameter } from '../../../../shared/model/nodes/hosted.ts';
+import { RegistryError } from '../../../../shared/replicated/errors.ts';
+import type { Session } from '../../../../shared/replicated/keys/sessions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';

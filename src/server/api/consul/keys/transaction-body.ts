@@ -2,8 +2,12 @@
 
 import { invalid } from '../../../../shared/consul/fields.ts';
 import { refuseOtherNamespace } from '../../../../shared/consul/namespaces.ts';
-import { RegistryError } from '../../../../shared/model/errors.ts';
-import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../../shared/model/keys/keys.ts';
+import { RegistryError } from '../../../../shared/replicated/errors.ts';
+import {
+  type KeyOperation,
+  maxOperationsPerTransaction,
+  maxValueBytes,
+} from '../../../../shared/replicated/keys/keys.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
 
 /** The longest value fits into a body of this size, although base64 makes it a third longer. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { type ClusterEvent, clusterEventTypes } from '../../../../shared/model/causes/cluster-events.ts';
 import { causes, type Explanation, type Fact } from '../../../../shared/model/causes/explanation.ts';
-import { longEnvironmentName, serviceName } from '../../../../shared/model/validation/registration-schemas.ts';
+import { type ClusterEvent, clusterEventTypes } from '../../../../shared/replicated/causes/cluster-events.ts';
+import { longEnvironmentName, serviceName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 import { leaders } from './leadership-schema.ts';
 import { serviceFacts, verdict } from './verdict-schema.ts';

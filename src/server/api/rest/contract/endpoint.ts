@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import type { ErrorCode } from '../../../../shared/model/errors.ts';
+import type { ErrorCode } from '../../../../shared/replicated/errors.ts';
 import type { Operation } from '../../operations.ts';
 import { examples } from './examples.ts';
 import type { QueryParameter, RequestHeader, ResponseHeader } from './parameters.ts';

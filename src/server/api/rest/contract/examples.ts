@@ -8,11 +8,10 @@ import type {
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
-  InstanceRecord,
   MaintenanceResult,
-  RegistrationResult,
-} from '../../../../shared/model/records.ts';
+} from '../../../../shared/model/results.ts';
 import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../../shared/model/service.ts';
+import type { InstanceRecord, RegistrationResult } from '../../../../shared/replicated/records.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { lockExamples } from './lock-schemas.ts';
 import { sourceExamples } from './source-schemas.ts';

@@ -2,7 +2,7 @@
 
 import { claimId, knownClaimState, locksCursor } from '../../../../shared/model/locks/lock-requests.ts';
 import { querySchemas } from '../../../../shared/model/queries/query-schemas.ts';
-import { serviceName } from '../../../../shared/model/validation/registration-schemas.ts';
+import { serviceName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
 import { type ApiEndpoint, type OwnParameter, responding } from './endpoint.ts';
 

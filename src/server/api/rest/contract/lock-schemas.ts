@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { claimBody, revocationBody } from '../../../../shared/model/locks/lock-requests.ts';
-import type { ClaimRecord, LockHolder, LockRecord, LocksPage } from '../../../../shared/model/locks/locks.ts';
-import { longEnvironmentName } from '../../../../shared/model/validation/registration-schemas.ts';
+import type { LocksPage } from '../../../../shared/model/locks/lock-service.ts';
+import type { ClaimRecord, LockHolder, LockRecord } from '../../../../shared/replicated/locks/locks.ts';
+import { longEnvironmentName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const ofLock = {

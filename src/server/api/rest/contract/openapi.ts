@@ -1,4 +1,4 @@
-import { type ErrorCode, RegistryError } from '../../../../shared/model/errors.ts';
+import { type ErrorCode, RegistryError } from '../../../../shared/replicated/errors.ts';
 import { errorTable, retryAfterSeconds } from '../../error-table.ts';
 import { type ApiEndpoint, type Content, groups, type ParameterValue, type SuccessfulResponse } from './endpoint.ts';
 import {

@@ -1,11 +1,16 @@
 import { z } from 'zod';
-import { nodeMaintenanceBody } from '../../../../shared/model/drains/node-request.ts';
 import { filterHelp } from '../../../../shared/model/queries/filter-help.ts';
 import { defaultLimit } from '../../../../shared/model/queries/queries.ts';
 import type { FilterParameter } from '../../../../shared/model/queries/query-parameters.ts';
 import { querySchemas } from '../../../../shared/model/queries/query-schemas.ts';
-import { instanceId, leaseId, reason, serviceName } from '../../../../shared/model/validation/registration-schemas.ts';
-import { tokenName } from '../../../../shared/model/validation/token-request.ts';
+import { nodeMaintenanceBody } from '../../../../shared/replicated/drains/node-request.ts';
+import {
+  instanceId,
+  leaseId,
+  reason,
+  serviceName,
+} from '../../../../shared/replicated/validation/registration-schemas.ts';
+import { tokenName } from '../../../../shared/replicated/validation/token-request.ts';
 import { fieldsSchema } from './record-fields.ts';
 
 interface Described {

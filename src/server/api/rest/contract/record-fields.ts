@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { shownFields } from '../../../../shared/model/stored/fields.ts';
+import { shownFields } from '../../../../shared/replicated/stored/fields.ts';
 
 /** Validates a selection of fields. The result always has `name` and `id`, because they identify the instance. */
 export const fieldsSchema = z

@@ -1,7 +1,7 @@
 /** This file declares the endpoints of sources. */
 
-import { maxItemsPerChange } from '../../../../shared/model/sources/sources.ts';
 import { sourceName } from '../../../../shared/model/validation/source-requests.ts';
+import { maxItemsPerChange } from '../../../../shared/replicated/sources/sources.ts';
 import { operations } from '../../operations.ts';
 import { type ApiEndpoint, type OwnParameter, responding } from './endpoint.ts';
 

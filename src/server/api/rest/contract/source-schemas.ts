@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { OpenSourceResult, SourceChangeResult, SourceRecord } from '../../../../shared/model/sources/sources.ts';
+import type { OpenSourceResult, SourceChangeResult } from '../../../../shared/model/sources/source-service.ts';
 import {
   changeBodyWith,
   type ItemRefusal,
@@ -7,6 +7,7 @@ import {
   sourceInstance,
   sourceRemoval,
 } from '../../../../shared/model/validation/source-requests.ts';
+import type { SourceRecord } from '../../../../shared/replicated/sources/sources.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const source = fieldsOf<SourceRecord>()({

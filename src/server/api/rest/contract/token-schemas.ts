@@ -1,18 +1,22 @@
 import { z } from 'zod';
-import { type AuditEntry, type AuditPage, auditResults } from '../../../../shared/model/access/audit.ts';
-import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../../shared/model/access/node-invitations.ts';
-import {
-  type CreatedToken,
-  type IdentityRecord,
-  identityKinds,
-  type TokenChangeRecord,
-  type TokenRecord,
-} from '../../../../shared/model/tokens.ts';
+import type { AuditEntry, AuditPage } from '../../../../shared/model/access/audit-service.ts';
+import type {
+  CreatedNodeInvitation,
+  NodeInvitationRecord,
+} from '../../../../shared/model/access/node-invitation-service.ts';
+import type {
+  CreatedToken,
+  IdentityRecord,
+  TokenChangeRecord,
+  TokenRecord,
+} from '../../../../shared/model/access/token-service.ts';
+import { auditResults } from '../../../../shared/replicated/access/audit.ts';
+import { identityKinds } from '../../../../shared/replicated/access/tokens.ts';
 import {
   enrolmentRequest,
   nodeInvitationRequest,
-} from '../../../../shared/model/validation/node-invitation-request.ts';
-import { tokenRequest, tokenUpdate } from '../../../../shared/model/validation/token-request.ts';
+} from '../../../../shared/replicated/validation/node-invitation-request.ts';
+import { tokenRequest, tokenUpdate } from '../../../../shared/replicated/validation/token-request.ts';
 import { fieldsOf, timestamp } from './fields.ts';
 
 const rights = {

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import { observations, type ServiceFact, serviceFactKinds } from '../../../../shared/model/causes/service-facts.ts';
-import { instanceId, longEnvironmentName } from '../../../../shared/model/validation/registration-schemas.ts';
 import {
   type DrainedInstance,
   type FailingCalls,
@@ -14,6 +13,7 @@ import {
   vacancyKinds,
   verdictStates,
 } from '../../../../shared/model/verdict.ts';
+import { instanceId, longEnvironmentName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 export const unserved = z.object({

@@ -1,6 +1,6 @@
-import { membersService } from '../../../../shared/model/members-service.ts';
-import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../../shared/model/records.ts';
+import { membersService } from '../../../../shared/replicated/members-service.ts';
+import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 import { session } from '../../../access/session.ts';
 import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
 import { type Action, type ActionKind, labels } from './actions.ts';

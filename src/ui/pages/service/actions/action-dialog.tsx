@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
 import { type DependencyGraph, related } from '../../../../shared/model/dependencies.ts';
-import type { Shortfall } from '../../../../shared/model/drains/guard.ts';
 import { shortfallIn } from '../../../../shared/model/drains/refusal.ts';
-import { RegistryError } from '../../../../shared/model/errors.ts';
-import { defaultWeight, maxWeight } from '../../../../shared/model/maintenance.ts';
-import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../../shared/model/records.ts';
+import type { Shortfall } from '../../../../shared/replicated/drains/guard.ts';
+import { RegistryError } from '../../../../shared/replicated/errors.ts';
+import { defaultWeight, maxWeight } from '../../../../shared/replicated/maintenance.ts';
+import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 import { askMember } from '../../../access/ask-member.ts';
 import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
 import { RefusedDrain, refusalText } from '../../../parts/actions/drain-refusal.tsx';

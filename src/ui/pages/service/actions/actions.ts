@@ -1,5 +1,5 @@
 import type { OutgoingRequest } from '../../../../client/rest/requests.ts';
-import type { InstanceRecord } from '../../../../shared/model/records.ts';
+import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 
 export type ActionKind = 'drain' | 'undrain' | 'weigh' | 'deregister';
 

@@ -1,22 +1,17 @@
-import { needsHeartbeats } from '../../../../shared/model/checks/checks.ts';
-import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/model/drains/guard.ts';
-import { otherIdsOf } from '../../../../shared/model/drains/processes.ts';
 import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
-import { workersOf } from '../../../../shared/model/drains/servers.ts';
-import { endpointsOf } from '../../../../shared/model/endpoints.ts';
-import { electionOf } from '../../../../shared/model/locks/election-groups.ts';
-import { defaultWeight } from '../../../../shared/model/maintenance.ts';
-import { instanceLabel } from '../../../../shared/model/nodes/instance-names.ts';
 import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
-import type { InstanceRecord } from '../../../../shared/model/records.ts';
-import {
-  chosenRecords,
-  interfaceNames,
-  isServing,
-  isTakenAsUp,
-  type TrafficInterface,
-} from '../../../../shared/model/traffic.ts';
+import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../shared/model/traffic.ts';
 import { verdictStates } from '../../../../shared/model/verdict.ts';
+import { needsHeartbeats } from '../../../../shared/replicated/checks/checks.ts';
+import { isServing, isTakenAsUp } from '../../../../shared/replicated/conditions.ts';
+import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/replicated/drains/guard.ts';
+import { otherIdsOf } from '../../../../shared/replicated/drains/processes.ts';
+import { workersOf } from '../../../../shared/replicated/drains/servers.ts';
+import { endpointsOf } from '../../../../shared/replicated/endpoints.ts';
+import { electionOf } from '../../../../shared/replicated/locks/election-groups.ts';
+import { defaultWeight } from '../../../../shared/replicated/maintenance.ts';
+import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 import { withLabels } from '../../../parts/actions/labelled-shortfall.ts';
 import type { Action, ActionKind } from './actions.ts';
 
@@ -40,7 +35,7 @@ const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceReco
 };
 
 /**
- * Predicts what an action leaves of a service, by the rules in `shared/model/traffic.ts` and `shared/model/drains/guard.ts`.
+ * Predicts what an action leaves of a service, by the rules in `shared/model/traffic.ts` and `shared/replicated/drains/guard.ts`.
  * @param instances the current instances of the service
  * @param weight the new weight, for the action `weigh`
  */

@@ -1,5 +1,5 @@
 import { beforeAll } from 'vitest';
-import type { Environment } from '../../../../../src/shared/model/records.ts';
+import type { Environment } from '../../../../../src/shared/replicated/records.ts';
 import { run } from '../../../../cli/command-line.ts';
 import { type MemberApis, startMemberApis } from '../member-apis.ts';
 import { program } from '../nodes/hosts.ts';

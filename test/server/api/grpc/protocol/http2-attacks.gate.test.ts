@@ -9,8 +9,8 @@ import { HeldMemory } from '../../../../../src/server/api/admission/held-memory.
 import { GrpcServer } from '../../../../../src/server/api/grpc/protocol/grpc-server.ts';
 import { ServerConnection } from '../../../../../src/server/http2/connection.ts';
 import { frameFlag, frameType } from '../../../../../src/server/http2/frames.ts';
-import { RegistryError } from '../../../../../src/shared/model/errors.ts';
 import type { ServedOptions } from '../../../../../src/shared/model/service.ts';
+import { RegistryError } from '../../../../../src/shared/replicated/errors.ts';
 import { waitFor } from '../../../../harness/wait-for.ts';
 import { destroySession } from '../../../http2/destroy-session.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';

@@ -1,9 +1,9 @@
 /** The fields that the schemas of several responses have in common. */
 
 import { z } from 'zod';
-import type { ErrorCode } from '../../../../../shared/model/errors.ts';
-import { maxWeight } from '../../../../../shared/model/maintenance.ts';
-import { instanceId, serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
+import type { ErrorCode } from '../../../../../shared/replicated/errors.ts';
+import { maxWeight } from '../../../../../shared/replicated/maintenance.ts';
+import { instanceId, serviceName } from '../../../../../shared/replicated/validation/registration-schemas.ts';
 import { errorTable } from '../../../error-table.ts';
 import { count } from '../fields.ts';
 

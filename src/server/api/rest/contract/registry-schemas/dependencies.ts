@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import type { DependencyGraph, Preview, RelatedService } from '../../../../../shared/model/dependencies.ts';
-import { longEnvironmentName, serviceName } from '../../../../../shared/model/validation/registration-schemas.ts';
+import { longEnvironmentName, serviceName } from '../../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
 import { verdict } from '../verdict-schema.ts';
 import { dependencies, health, name } from './common-fields.ts';

@@ -1,33 +1,30 @@
 /** The schemas of an instance's record, and of the writes that change an instance. */
 
 import { z } from 'zod';
-import { checkFields } from '../../../../../shared/model/checks/check-schemas.ts';
-import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../../shared/model/checks/checks.ts';
 import type { NodeMaintenanceResult } from '../../../../../shared/model/drains/node-drains.ts';
-import { nodeMaintenanceBody } from '../../../../../shared/model/drains/node-request.ts';
-import type { ExpectationResult } from '../../../../../shared/model/expectation.ts';
 import type {
   CurrentRecord,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
-  InstanceRecord,
   MaintenanceResult,
-  Metadata,
-  RegistrationResult,
   ResignationResult,
-  Ttl,
   WatchedRecord,
-} from '../../../../../shared/model/records.ts';
-import { presumptions } from '../../../../../shared/model/records.ts';
+} from '../../../../../shared/model/results.ts';
+import { callReportBody } from '../../../../../shared/model/validation/call-report-request.ts';
+import { checkFields } from '../../../../../shared/replicated/checks/check-schemas.ts';
+import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../../shared/replicated/checks/checks.ts';
+import { nodeMaintenanceBody } from '../../../../../shared/replicated/drains/node-request.ts';
+import type { ExpectationResult } from '../../../../../shared/replicated/expectation.ts';
+import type { InstanceRecord, Metadata, RegistrationResult, Ttl } from '../../../../../shared/replicated/records.ts';
+import { presumptions } from '../../../../../shared/replicated/records.ts';
 import {
   comparedFields,
   fields,
   type OptionalClientField,
   optionalClientFields,
-} from '../../../../../shared/model/stored/fields.ts';
-import { callReportBody } from '../../../../../shared/model/validation/call-report-request.ts';
-import { expectationBody } from '../../../../../shared/model/validation/expectation-request.ts';
+} from '../../../../../shared/replicated/stored/fields.ts';
+import { expectationBody } from '../../../../../shared/replicated/validation/expectation-request.ts';
 import {
   maintenanceBody,
   metadata,
@@ -35,7 +32,7 @@ import {
   resignationBody,
   targetBody,
   updateBody,
-} from '../../../../../shared/model/validation/registration-schemas.ts';
+} from '../../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, type FieldSchemas, fieldsOf, timestamp } from '../fields.ts';
 import { errorCode, id, leaseId, name, revision, status, version, weight } from './common-fields.ts';
 

@@ -17,7 +17,7 @@ import {
   instanceId,
   longEnvironmentName,
   serviceName,
-} from '../../../../../shared/model/validation/registration-schemas.ts';
+} from '../../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
 import { drainedInstance, serviceFacts, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';

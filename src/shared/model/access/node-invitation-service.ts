@@ -1,0 +1,46 @@
+/** This file has the types for the invitations with which hosts get the tokens of their nodes (docs/security.md). */
+
+import type { Enrolment, NodeOffer, StoredNodeInvitation } from '../../replicated/access/node-invitations.ts';
+import type { Rights } from '../../replicated/access/tokens.ts';
+import type { TokenRecord } from './token-service.ts';
+
+export interface NodeInvitationRecord extends Rights {
+  /** The id names the invitation in lists and in the audit. It is not secret. */
+  readonly id: string;
+  readonly nodes: string;
+  readonly uses_left: number;
+  readonly created_by: string;
+  readonly expires_at: string;
+}
+
+export interface CreatedNodeInvitation extends NodeInvitationRecord {
+  /** Only the response that creates the invitation contains this secret text. */
+  readonly invitation: string;
+  /** The host and the REST port of a member. */
+  readonly address: string;
+}
+
+/** The parameters `secrets` are the fingerprints of the member's current cluster secrets. */
+export interface NodeInvitationService {
+  create(offer: NodeOffer, validMs: number, actor: string): Promise<NodeInvitationRecord>;
+  /** Also finds an invitation that has ended. */
+  find(id: string): Promise<StoredNodeInvitation | undefined>;
+  /** Returns the invitations that can still be used, the oldest first. */
+  list(secrets: readonly string[]): Promise<readonly NodeInvitationRecord[]>;
+  revoke(id: string): Promise<void>;
+  enrol(enrolment: Enrolment, secrets: readonly string[], actor: string): Promise<TokenRecord>;
+}
+
+/** An invitation is this prefix, a pin, a dot and a secret. */
+export const nodeInvitationPrefix = 'mnt_';
+
+/** These words take the place of the pin if the members use no TLS, or if the host's own CAs must verify them. */
+export const withoutPin = { plaintext: 'plain', systemCas: 'system' } as const;
+
+export const unknownInvitationText =
+  'This cluster does not know the invitation. Check the address, and copy all of the invitation again.';
+
+/** The actor of an enrolment, which its token records as its creator. */
+export function enrolmentActorOf(id: string, address: string): string {
+  return `invitation ${id} (${address})`;
+}

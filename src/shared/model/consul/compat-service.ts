@@ -1,0 +1,115 @@
+import type { Eventually } from '../../base/eventually.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { Check } from '../../replicated/checks/checks.ts';
+import type { CheckUpdate, Compat } from '../../replicated/consul/compat.ts';
+import type { IndexOrigin } from '../../replicated/consul/indexes.ts';
+import type { Instance } from '../../replicated/machine.ts';
+import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
+import type { Environment, Registration, RegistrationBody, Ttl } from '../../replicated/records.ts';
+import type { SourceRecord } from '../../replicated/sources/sources.ts';
+import type { ServedOptions } from '../service.ts';
+import type { Following, Subscriber } from '../xds/following.ts';
+
+/**
+ * Selects the instances of a listing, which is a cached response for DNS, xDS or Consul's API. A change of these instances
+ * advances the listing's index.
+ */
+export type ListingScope =
+  | ServiceScope
+  /** Both scopes have the local instances with an index key. Consul's API lets only a read of a `node` block. */
+  | { readonly of: 'agent'; readonly key: string }
+  | { readonly of: 'node'; readonly key: string; readonly datacenter?: undefined }
+  /** Both scopes have all instances. With `registrations`, a change of status does not advance the index. */
+  | ({ readonly of: 'registrations' | 'everything' } & InRegions);
+
+export interface ServiceScope extends InRegions {
+  readonly of: 'service';
+  readonly name: string;
+  /** A second name under which the service can be listed. The view gets the instances of both. */
+  readonly distinctName?: string | undefined;
+  /** While the service has no instance in these regions, the view gets the instances of this other service under `name`. */
+  readonly standIn?: string | undefined;
+  /** Whether the response shows no health, so that a blocking read can keep waiting through a change of status. */
+  readonly hidesStatus?: boolean | undefined;
+}
+
+interface InRegions {
+  /**
+   * The name of a peer region, `*` or `nearest`. It is absent for the local instances. With `nearest`, the view gets the
+   * instances of all regions, because only the view knows which of them fit the query. An unknown region has no instances.
+   */
+  readonly datacenter?: string | undefined;
+}
+
+/**
+ * Builds a response from instances. The response is cached until the listing's index advances, so it must not depend on
+ * heartbeats, which do not advance it.
+ */
+export interface ListingView<T> {
+  /** The cache key. Views with the same key must build the same response from the same scope. */
+  readonly key: string;
+  /** Whether the view selects the leader of the service, if the service has candidates. */
+  readonly isForLeader?: boolean;
+  /** Returns the further environments that the labels of the view name. The view gets no instance of the others. */
+  furtherEnvironments?(): readonly string[];
+  /**
+   * @param origin converts the revision of an instance into an index (`consul/indexes.ts`)
+   * @param defaultEnvironment that of the caller's token or of the member, if the scope is one service
+   */
+  make(instances: readonly Instance[], origin: IndexOrigin, defaultEnvironment?: Environment): Sliced<T>;
+  bytesOf(made: T): number;
+}
+
+export interface Listing<T> {
+  readonly value: T;
+  /** Consul's index of the last change in the scope, which can be a removal. It is the same on all members, and never 0. */
+  readonly index: number;
+  /** How far the response may lag behind the leader. It is `null` for a linearizable read. */
+  readonly stalenessMs: number | null;
+}
+
+/** The operations that DNS, xDS and Consul's API need from a member, in addition to those of the registry. */
+export interface CompatService {
+  /** Returns a listing. With `options.longPoll`, it first waits until the listing's index is above `after`. */
+  listing<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>>;
+  /** Returns the remote source of a peer region. It uses this member's own state, so call it after `listing`. */
+  region(name: string): SourceRecord | undefined;
+  /** Returns the remote sources of all peer regions in this member's own state, the nearest one first. */
+  regions(): readonly SourceRecord[];
+  /**
+   * Adds a subscriber, until `options.signal` is aborted.
+   * @throws RegistryError `service_unavailable` if this member cannot serve stale reads
+   */
+  follow(subscriber: Subscriber, options: ServedOptions): Promise<Following>;
+  /**
+   * Finds an instance by a key from `consulKey`. A stale read asks the leader only if this member does not know the
+   * instance.
+   */
+  find(key: string, options: ServedOptions): Promise<Instance | undefined>;
+  register(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
+  /** Refuses an invalid registration or a forbidden target of a check as `register` does, but writes nothing. */
+  validate(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
+  registerHosted(registration: HostedRegistration, options: ServedOptions): Promise<void>;
+  /** Whether this member's own state has the node of a host agent with this name. */
+  hasNode(name: string): boolean;
+  /** Returns the native name for a new instance of a service of Consul. It uses this member's own state, so call it after `find`. */
+  listedNameOf(consulName: string): string;
+  /** Whether the cluster's feature level allows external nodes. It uses this member's own state, so call it after `find`. */
+  storesExternalNodes(): boolean;
+  /** Sets the result of a check. For a `ttl` check, this also renews the lease, unless the status is `critical`. */
+  setCheck(update: CheckUpdate, options: ServedOptions): Promise<void>;
+  /**
+   * Starts to drain an instance for the given reason, or ends the drain if `reason` is `null`. An instance of a host
+   * agent keeps a drain that an operator has begun through Manifest's own API.
+   * @param force drains the instance even if too few instances remain
+   */
+  drain(instance: InstanceKey, reason: string | null, options: ServedOptions, force?: boolean): Promise<void>;
+}
+
+/** What the members store for an instance of a host agent. */
+export interface HostedRegistration {
+  /** The fields that any client could send. The member has not validated them yet. */
+  readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
+  /** The fields that only an instance of a host agent can have. The first check is `serfHealth`. */
+  readonly own: { readonly ttl: Ttl; readonly checks: readonly Check[]; readonly compat: Compat };
+}

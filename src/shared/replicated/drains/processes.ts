@@ -1,0 +1,93 @@
+/**
+ * A program that takes a new id at each start and never deregisters leaves its earlier ids behind. They never expire, and the
+ * new process passes their checks. So the ids that nothing tells apart are one process: they count once towards a minimum,
+ * and they drain together. The state machine uses this rule, so a change needs a feature level.
+ */
+
+import { type Check, isProbed } from '../checks/checks.ts';
+import { consulNameOf } from '../consul/spellings.ts';
+import { unpackRegistration } from '../instance-header.ts';
+import { checkTargetsKey, ttlCheckTimeout } from '../nodes/hosted-checks.ts';
+import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
+import { isDefaultCheck } from '../nodes/service-defaults.ts';
+import type { InstanceRecord, Registration } from '../records.ts';
+import { addressOf, siteOf } from './addresses.ts';
+import { type Listed, locatedOf, serverOf } from './servers.ts';
+
+/** This feature level makes the ids of one process count once and drain together. */
+export const processesLevel = 15;
+
+type Described = Registration | InstanceRecord;
+
+/** What shows that a process runs: the node that has registered it, and the targets of its checks. */
+type Evidence = readonly [node: string, targets: unknown];
+
+/**
+ * Identifies the process of an instance that has a node, and sends no heartbeats of its own. A record shows less than a
+ * registration, so the result for a record can be `undefined` although the registry knows the process.
+ */
+export function processOf(instance: Described): string | undefined {
+  if (instance.source || serverOf(instance) !== undefined) return undefined;
+  const isRecord = 'lease_id' in instance;
+  const evidence = isRecord ? evidenceInRecord(instance) : evidenceInRegistration(instance);
+  const site = evidence && siteOf(instance);
+  return site ? JSON.stringify([isRecord ? instance.consul_name : consulNameOf(instance), site, evidence]) : undefined;
+}
+
+/** Returns the target of a check with its header `Host`, by which a proxy can choose between processes. */
+export function describeTarget({ target, headers = {} }: Pick<Check, 'target' | 'headers'>): string {
+  const [, host] = Object.entries(headers).find(([name]) => name.toLowerCase() === 'host') ?? [];
+  return host === undefined ? target : `${target} ${host.toLowerCase()}`;
+}
+
+function evidenceInRegistration({ compat, checks = [], metadata }: Registration): Evidence | undefined {
+  const node = compat?.consul.agent.toLowerCase();
+  // An operator writes the services of an external node, so none of them is the earlier id of a program.
+  if (!compat || !node || compat.consul.external) return undefined;
+  if (!compat.consul.hosted)
+    return checks.every(isProbed) ? [node, [...new Set(checks.map(describeTarget))].sort()] : undefined;
+  // The program or its container engine renews a TTL check, which so belongs to one process.
+  const hasOwnHeartbeats = compat.consul.checks.some(({ kind, ofNode }) => kind === 'ttl' && !ofNode);
+  return hasOwnHeartbeats ? undefined : [node, metadata[checkTargetsKey]];
+}
+
+/** A record names only the node of a host agent. It hides the kinds of the agent's checks, but a TTL check has a fixed timeout. */
+function evidenceInRecord(record: InstanceRecord): Evidence | undefined {
+  const [ofAgent, ...reported] = record.checks ?? [];
+  const node = ofAgent?.id === agentCheckId ? nodeNameOf(record) : undefined;
+  const mayHaveTtlCheck = reported.some(
+    (check) => check.timeout === ttlCheckTimeout && !check.of_node && !isDefaultCheck(check),
+  );
+  return node === undefined || mayHaveTtlCheck ? undefined : [node, record.metadata[checkTargetsKey]];
+}
+
+/** Returns the other listed ids that certainly belong to the process of `own`, which need not be listed. */
+export function otherIdsOf(own: InstanceRecord, listed: readonly InstanceRecord[]): InstanceRecord[] {
+  const process = processOf(own);
+  return process === undefined ? [] : listed.filter((each) => each.id !== own.id && processOf(each) === process);
+}
+
+const isPermanent = (listed: Listed): boolean =>
+  ('registration' in listed ? listed.registration : listed).permanent === true;
+
+const describe = (listed: Listed): Described =>
+  'registration' in listed ? unpackRegistration(listed.registration) : listed;
+
+/** Returns the instances of each process that has several ids. It parses only the registrations that share an address. */
+export function findRepeatedProcesses<Each extends Listed>(instances: readonly Each[]): Each[][] {
+  // Every instance from Consul's API is permanent.
+  const candidates = instances.filter(isPermanent);
+  return findEqual(candidates, (each) => addressOf(locatedOf(each))).flatMap((atAddress) =>
+    findEqual(atAddress, (each) => processOf(describe(each))),
+  );
+}
+
+/** Returns the groups of at least two items that have the same key. */
+function findEqual<Item>(items: readonly Item[], keyOf: (item: Item) => string | undefined): Item[][] {
+  const byKey = new Map<string, Item[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (key !== undefined && !byKey.get(key)?.push(item)) byKey.set(key, [item]);
+  }
+  return [...byKey.values()].filter((group) => group.length > 1);
+}

@@ -1,0 +1,25 @@
+/** The types of `PUT /v1/agent/hosted`, with which a host agent says how one of its instances should be. */
+
+/** The limit for the checks of one service together with the checks of its node. */
+export const maxHostedChecks = 31;
+
+/** The key of the metadata under which the members store `HostedInstance.check_targets`. */
+export const checkTargetsKey = 'manifest_check_targets';
+
+/** A TTL check makes no probe that could take time, so the agent sends this timeout in seconds for it. */
+export const ttlCheckTimeout = 1;
+
+export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as const;
+
+export type HostedCheckKind = (typeof hostedCheckKinds)[number];
+
+/**
+ * Tells apart the agents that ask for one name. It is no identity of the node and no secret: any agent gets a name whose
+ * holder is silent.
+ */
+export interface NodeClaim {
+  /** The id stays through a restart of the agent, and changes with a reboot. */
+  readonly id: string;
+  /** The id from before the reboot, with which the machine gets its name back at once. */
+  readonly previous?: string | undefined;
+}

@@ -1,0 +1,43 @@
+/**
+ * Decides which instances a name or a query means (docs/environments.md). The interfaces only translate their requests into
+ * a selector. `test/server/api/selector/` sends the same selectors through all of them.
+ *
+ * Anybody who registers an instance chooses its tags, but a token limits its environment. So a tag must never stand in for
+ * the environment of an instance that has one. The exception is the name of a further environment, such as `staging-eu`,
+ * which is an ordinary tag on the instances outside the further environments.
+ */
+
+import { environmentSpelled, isFurther, longName } from '../environment-names.ts';
+import type { MetadataHeader } from '../instance-header.ts';
+import { electionOf } from '../locks/election-groups.ts';
+import type { InstanceFilter } from './catalog-queries.ts';
+
+/**
+ * Returns whether a label in lower case excludes the instances of all other environments. Words such as `dev` and `test` do
+ * not, because they are also common as ordinary tags. `prod` does, so that no tag attracts the traffic of production.
+ */
+export function namesEnvironment(label: string): boolean {
+  const environment = environmentSpelled(label);
+  return environment === label || environment === 'production';
+}
+
+/** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
+export function isInEnvironment({ environment }: MetadataHeader, wanted: string | undefined): boolean {
+  return wanted === undefined || wanted === environment;
+}
+
+/** Returns whether a filter asks for the leader of production, which can be an instance without an environment. */
+export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 'environment'>): boolean {
+  return filter.leader === true && filter.environment === electionOf(undefined);
+}
+
+/** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
+export function isForeignTag(tag: string, { environment }: MetadataHeader): boolean {
+  if (environment === undefined || tag === environment) return false;
+  return namesEnvironment(tag) ? longName(tag) !== environment : isFurther(environment) && isFurther(tag);
+}
+
+/** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
+export function carriesTag(metadata: MetadataHeader, tag: string): boolean {
+  return metadata.tags?.includes(tag) === true && !isForeignTag(tag, metadata);
+}

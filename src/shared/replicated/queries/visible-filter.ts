@@ -1,0 +1,55 @@
+/**
+ * Each lookup has a visibility: a fixed test on the service and the environment of an instance. It hides the further
+ * environments that the lookup does not name (docs/environments.md), and whatever a limited reader may not see
+ * (docs/access.md). A member derives it from the request and its token.
+ */
+
+import { type ReadLimit, seesOwn, seesShared } from '../access/read-limits.ts';
+import { allEnvironments, isStandard, matchesEnvironment } from '../environment-names.ts';
+import type { RegistrationHeader, SharedFields } from '../instance-header.ts';
+import type { Environment } from '../records.ts';
+import type { InstanceFilter } from './catalog-queries.ts';
+
+/** A visibility is plain data, because caches use its JSON as a key. */
+export interface Visibility {
+  /** The further environments that the lookup names, in order. Each can have one `*`, and `*` alone names all. */
+  readonly named: readonly string[];
+  /** Replaces the member's option `default-environment`. */
+  readonly defaultEnvironment?: Environment | undefined;
+  readonly limit?: ReadLimit | undefined;
+  /**
+   * Stands for what the caller's token sees, and is equal for tokens that see the same. Results and watches name it, so that
+   * a client notices when its next token sees other instances. The default visibility has no id.
+   */
+  readonly id?: string | undefined;
+}
+
+/** A filter inside a member. No client can set its `visibility`, and without one it hides nothing. */
+export interface VisibleFilter extends InstanceFilter {
+  readonly visibility?: Visibility | undefined;
+}
+
+/** Returns false if the visibility shows every instance, so that a search need not test it. */
+export function hidesAny({ named, limit }: Visibility, hasFurtherEnvironments: boolean): boolean {
+  return limit !== undefined || (hasFurtherEnvironments && named[0] !== allEnvironments);
+}
+
+/** Tests what the instances of one profile have in common. */
+export function showsShared(
+  visibility: Visibility,
+  { name, metadata: { environment } }: Pick<SharedFields, 'name' | 'metadata'>,
+): boolean {
+  const { limit } = visibility;
+  return showsEnvironment(visibility, environment) && (!limit || seesShared(limit, name, environment));
+}
+
+/** Tests the rest, in which only the instances that stand for nodes can differ. */
+export function showsOwn({ limit }: Visibility, registration: RegistrationHeader): boolean {
+  if (limit?.nodeId === undefined) return true;
+  return seesOwn(limit, registration.name, registration.id, registration.metadata.environment);
+}
+
+export function showsEnvironment({ named }: Visibility, environment: string | undefined): boolean {
+  if (environment === undefined || isStandard(environment)) return true;
+  return named.some((each) => each === allEnvironments || matchesEnvironment(each, environment));
+}
