@@ -121,7 +121,7 @@ function optionsOf(mode: string) {
         projects: [
           unitProject(unitOptions, ['test/simulation/**', longTests]),
           isolatedProject(),
-          project('python', processOptions, ['test/process/python-{lint,stubs}.gate.test.ts']),
+          project('python', processOptions, ['test/process/clients/python-{lint,stubs}.gate.test.ts']),
         ],
       };
     default:

@@ -27,7 +27,7 @@ export const isolated: readonly string[] = [
 export const background: readonly string[] = [
   'test/linearizability/random-histories.gate.test.ts',
   'test/shared/replicated/sources/source-puts.gate.test.ts',
-  'test/process/python-lint.gate.test.ts',
+  'test/process/clients/python-lint.gate.test.ts',
   'test/consensus/raft/fuzz.gate.test.ts',
   'test/consensus/raft/search/search.gate.test.ts',
   'test/state/registry/determinism.gate.test.ts',

@@ -48,7 +48,7 @@ jobs:
       - name: Install the Linux packages into a root without Node.js
         run: >-
           sudo env "PATH=$PATH" "RELEASE_DIRECTORY=$PWD/release" TEST_TOOLS_REQUIRED=true
-          npx vitest run test/process/linux-packages.long.test.ts
+          npx vitest run test/process/packages/linux-packages.long.test.ts
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6
         with:
           name: built-${{ matrix.architecture }}

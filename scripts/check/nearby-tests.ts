@@ -12,12 +12,15 @@ const otherFolders: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** These tests of the Python client need no build. */
-export const pythonTests = ['test/process/python-lint.gate.test.ts', 'test/process/python-stubs.gate.test.ts'];
+export const pythonTests = [
+  'test/process/clients/python-lint.gate.test.ts',
+  'test/process/clients/python-stubs.gate.test.ts',
+];
 
 /** Both clients pass the cases in `test/client-cases/`. Each row names files, and prefixes of the tests that they also run. */
 const furtherTests: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^clients\/python\/(?!.*\.md$)|^test\/client-cases\/.*\.json$/, pythonTests],
-  [/^src\/(client|shared\/model)\//, ['test/client-cases/']],
+  [/^src\/(client|shared\/(model|replicated))\//, ['test/client-cases/']],
 ];
 
 function mirroredFolder(changed: string): string | undefined {

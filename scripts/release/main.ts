@@ -58,11 +58,11 @@ async function dryRun(version: string): Promise<void> {
   const docker = await findDockerHost();
   // The test of the containers builds the image, if necessary from a base image that it makes itself.
   const files = [
-    'test/process/package.long.test.ts',
-    'test/process/wheel.gate.test.ts',
-    'test/process/wheel.long.test.ts',
-    ...(docker.kind === 'none' ? [] : ['test/process/docker.long.test.ts']),
-    ...(untestedLinux ? [] : ['test/process/linux-packages.long.test.ts']),
+    'test/process/packages/package.long.test.ts',
+    'test/process/packages/wheel.gate.test.ts',
+    'test/process/packages/wheel.long.test.ts',
+    ...(docker.kind === 'none' ? [] : ['test/process/packages/docker.long.test.ts']),
+    ...(untestedLinux ? [] : ['test/process/packages/linux-packages.long.test.ts']),
   ];
   const vitest = join(project, 'node_modules/vitest/vitest.mjs');
   const child = spawn(process.execPath, [vitest, 'run', '--project', 'process', ...files], {

@@ -7,7 +7,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { hostNamesOf } from '../../src/server/config/addresses.ts';
 import { readOptions } from '../../src/server/config/options.ts';
 
-/** What can be checked without a Docker Engine. `process/docker` runs the containers. */
+/** What can be checked without a Docker Engine. `process/packages/docker` runs the containers. */
 
 const at = (path: string) => new URL(`../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(at(path), 'utf8');

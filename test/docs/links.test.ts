@@ -32,7 +32,7 @@ const exists = (path: string, anchor?: string) =>
 
 const isBelow = (path: string, folders: readonly string[]) => folders.some((each) => `${path}/`.startsWith(`${each}/`));
 
-/** `test/process/package.long.test.ts` checks that the packed package has these files. */
+/** `test/process/packages/package.long.test.ts` checks that the packed package has these files. */
 const packed: readonly string[] = JSON.parse(read('package.json')).files.flatMap((entry: string) =>
   entry.startsWith('src/*/') ? readdirSync(join(project, 'src')).map((name) => entry.replace('*', name)) : entry,
 );

@@ -1,4 +1,4 @@
-/** These tests check the parts of the Linux packages without building them. `process/linux-packages` installs them. */
+/** These tests check the parts of the Linux packages without building them. `process/packages/linux-packages` installs them. */
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';

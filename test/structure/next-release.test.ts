@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { changedFiles, nextTextOf } from '../process/next-release.ts';
+import { changedFiles, nextTextOf } from '../process/releases/next-release.ts';
 import { read } from './imports.ts';
 
 // Otherwise, only the extended tests would report a quoted line that has changed.

@@ -35,7 +35,7 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
-  // In the gate, `test/process/watch.gate.test.ts` checks that such a member copies the history.
+  // In the gate, `test/process/cli/watch.gate.test.ts` checks that such a member copies the history.
   it.runIf(isLongRun)('does not claim that all is well at a member that has missed an outage', async () => {
     const cluster = await startCluster({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' } });
     try {

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
 import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { linkPackages } from '../linked-packages.ts';
+import { linkPackages } from '../packages/linked-packages.ts';
 import { adapted, blocksIn, sectionOf } from '../recipes/pages.ts';
 
 const pm2 = process.env.TEST_PM2;

@@ -3,7 +3,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { toolPath } from '../../harness/tools.ts';
-import { consulProgram } from '../real-consul.ts';
+import { consulProgram } from '../consul/real-consul.ts';
 import { registries } from './registries.ts';
 import { cannotRun, type Machine, Site } from './site.ts';
 

@@ -1,8 +1,8 @@
 /** Runs Vault and `consul lock` on two machines with their default settings, and cuts off the machine of the holders. */
 
 import { expect, test } from 'vitest';
+import { consulProgram } from '../consul/real-consul.ts';
 import { vault } from '../programs/vault.ts';
-import { consulProgram } from '../real-consul.ts';
 import { manifest, registries } from './registries.ts';
 import { cannotRun, keepLooking, type Machine, Site, stopwatch, until } from './site.ts';
 

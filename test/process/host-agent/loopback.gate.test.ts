@@ -10,8 +10,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { consulProgram } from '../consul/real-consul.ts';
 import { startProgram } from '../programs/program.ts';
-import { consulProgram } from '../real-consul.ts';
 
 test('the agent serves the services of its files, keeps them through a restart, and remembers answers', async () => {
   const [http, dns, memberDns] = await freePorts(3);

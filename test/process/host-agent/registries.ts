@@ -1,7 +1,7 @@
 /** The scenarios run against Manifest, and against Consul as the control. Only the commands in this file differ. */
 
 import { clusterSecret, fastProgram } from '../../harness/cluster.ts';
-import { consulProgram } from '../real-consul.ts';
+import { consulProgram } from '../consul/real-consul.ts';
 import type { Daemon, Host } from './network.ts';
 
 export interface Registry {

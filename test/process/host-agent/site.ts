@@ -6,8 +6,8 @@ import { setTimeout } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { consulProgram } from '../consul/real-consul.ts';
 import { isMissing, timeoutMs } from '../programs/program.ts';
-import { consulProgram } from '../real-consul.ts';
 import { canMakeHosts, type Daemon, type Host, Network } from './network.ts';
 import { agentSettings, type Registry } from './registries.ts';
 

@@ -71,7 +71,7 @@ export class LocalPod {
     // Local pods share one network, so they cannot listen on all addresses.
     env.MANIFEST_HOST = address;
     env.TMPDIR = join(local.root, 'tmp');
-    const preloads = ['../pod-dns.cjs', 'pod-namespaces.cjs'].map((name) => join(import.meta.dirname, name));
+    const preloads = ['../packages/pod-dns.cjs', 'pod-namespaces.cjs'].map((name) => join(import.meta.dirname, name));
     env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} ${preloads.map((path) => `--require ${JSON.stringify(path)}`).join(' ')}`;
     return local;
   }

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { consulProgram } from '../real-consul.ts';
+import { consulProgram } from '../consul/real-consul.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { isMissing, startProgram, timeoutMs } from './program.ts';
 import { startRegistry } from './registry.ts';

@@ -10,8 +10,8 @@ import { projectDirectory } from '../../harness/python.ts';
 import { contentOf } from '../../harness/released-data.ts';
 import { latestReleasedLevel, newestArchive } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { expectExternalNodes, expectInvitations } from '../released-level-11.ts';
-import { expectDepartures } from '../released-level-12.ts';
+import { expectExternalNodes, expectInvitations } from '../releases/released-level-11.ts';
+import { expectDepartures } from '../releases/released-level-12.ts';
 import { buildPackage, builds, commandOf, latestRelease, programOf, recentBuilds } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {

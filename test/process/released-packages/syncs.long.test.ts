@@ -13,8 +13,8 @@ import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { pod, service, slice } from '../../sync/kubernetes/objects.ts';
+import { consulProgram, startConsul } from '../consul/real-consul.ts';
 import { startProgram, temporaryDirectory } from '../programs/program.ts';
-import { consulProgram, startConsul } from '../real-consul.ts';
 import { type Build, buildPackage, builds, programOf, recentBuilds } from './packages.ts';
 
 const oldProgram = async (build: Build): Promise<string> => programOf(await buildPackage(builds[build]));

@@ -1,4 +1,4 @@
-/** These tests connect to nothing. `test/process/consul-check-targets.gate.test.ts` compares real probes with those of Consul. */
+/** These tests connect to nothing. `test/process/consul/consul-check-targets.gate.test.ts` compares real probes with those of Consul. */
 
 import { expect, test } from 'vitest';
 import { parseCheck } from '../../../src/shared/consul/definitions.ts';

@@ -5,7 +5,7 @@ import type { SimulatedRandom } from '../../../simulation/random.ts';
 import { sendHttp } from '../../../visibility/channels.ts';
 import { type Step as HistoryStep, type Life, nodes, region, visiblePartOf } from '../../../visibility/history.ts';
 import { plainViewer } from '../../../visibility/viewers.ts';
-import { randomCall } from '../../consul-calls.ts';
+import { randomCall } from '../../consul/consul-calls.ts';
 import { adminToken, type Side } from '../side.ts';
 import { chosen, http, type Step } from '../steps.ts';
 

@@ -1,0 +1,13 @@
+import { call, registration } from '../../harness/rest.ts';
+
+/** Nobody sends heartbeats here. */
+export const longLeases = { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
+
+/** Registers 20 instances of the service `kept` again and again, ten at a time. */
+export async function registerKept(urls: readonly string[], from: number, to: number): Promise<void> {
+  const register = (i: number) =>
+    call(urls[i % urls.length] ?? '', 'POST', '/v1/services', registration('kept', `k-${i % 20}`));
+  for (let first = from; first < to; first += 10) {
+    await Promise.all(Array.from({ length: Math.min(10, to - first) }, (_, i) => register(first + i)));
+  }
+}

@@ -1,0 +1,44 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
+
+/** Empty if it is not installed. */
+export const consulProgram = toolPath('consul');
+
+export interface RealConsul {
+  readonly url: string;
+  stop(): Promise<void>;
+}
+
+/** One agent with its data in memory, on loopback only. @param settings further lines of its configuration */
+export async function startConsul(...settings: readonly string[]): Promise<RealConsul> {
+  const [http, serf, server] = await freePorts(3);
+  const configuration = [
+    `ports { http = ${http}, serf_lan = ${serf}, server = ${server}, serf_wan = -1, dns = -1, grpc = -1 }`,
+    'disable_update_check = true',
+    // Otherwise a new output reaches the catalog minutes later.
+    'check_update_interval = "0s"',
+    ...settings,
+  ];
+  const flags = ['-dev', '-bind=127.0.0.1', '-client=127.0.0.1', '-node=real', '-log-level=err'];
+  const child = spawn(consulProgram, ['agent', ...flags, ...configuration.flatMap((line) => ['-hcl', line])], {
+    stdio: 'ignore',
+    env: {},
+  });
+  const url = `http://127.0.0.1:${http}`;
+  try {
+    const look = async () => (await call(url, 'GET', '/v1/status/leader')).body || undefined;
+    await waitFor(look, { timeoutMs: 40_000, what: 'Consul to lead' });
+  } catch (error) {
+    await end(child);
+    throw error;
+  }
+  return { url, stop: () => end(child) };
+}
+
+export async function end(child: ChildProcess): Promise<void> {
+  if (child.kill('SIGKILL')) await once(child, 'exit');
+}

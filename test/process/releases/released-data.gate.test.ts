@@ -1,0 +1,214 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { bundle } from '../../../scripts/bundle.ts';
+import { ManifestClient } from '../../../src/client/index.ts';
+import { restoreBackup } from '../../../src/member/backup/backup-files.ts';
+import type { HistoryPage } from '../../../src/shared/model/history.ts';
+import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { runPython } from '../../harness/python.ts';
+import { contentOf, releasedData } from '../../harness/released-data.ts';
+import { type LevelNineContent, levelNineContentOf } from '../../harness/released-level-9.ts';
+import {
+  buildRelease,
+  commitOfLevelTwelve,
+  firstCommitWithChecks,
+  latestReleasedLevel,
+  newestArchive,
+} from '../../harness/released-programs.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
+import { isLongRun } from '../../long-run.ts';
+import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
+import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
+import { expectAlignmentAndRemovals } from './released-level-13.ts';
+import { expectEnvironmentsAndNames, expectReaders } from './released-level-14.ts';
+
+const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
+
+const archives = readdirSync(releasedData);
+
+const levelOf = (archive: string) => Number(/level-(\d+)\.tar/.exec(archive)?.[1]);
+
+test('the data of this version is saved: run "npm run tool -- fixtures" after you change the version', () => {
+  const backup = execFileSync('tar', ['-xzOf', newestArchive, 'backup.snapshot']);
+  expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(levelOf(newestArchive));
+});
+
+/** Unpacks an archive for a cluster that is not started yet. `continues` checks what the first member then serves. */
+async function unpack(archive: string) {
+  const hasReplica = execFileSync('tar', ['-tzf', join(releasedData, archive)]).includes('node-4/');
+  const roles = ['voter', 'voter', 'voter', ...(hasReplica ? ['replica'] : [])];
+  const cluster = await Cluster.start({ nodes: roles.length, manual: true });
+  onTestFinished(() => cluster.stop());
+  const at = (name: string) => join(cluster.directory, name);
+  execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
+  const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
+  // From feature level 8 on, two instances come from Consul's API. `level-9.json` lists the instances of sources.
+  const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
+  // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
+  // rebooted nodes, two instances whose successors have left, and two external nodes with a service each.
+  // Level 12 adds 130 equal instances, and eight instances for rosters. Level 13 adds two nodes, four instances
+  // with clashing names, and four that share an address. Level 14 adds 86, apart from those in further environments.
+  const level = levelOf(archive);
+  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174, 14: 260 }[level] ?? 6);
+  const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
+  const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
+    ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
+    : null;
+  const continues = async () => {
+    for (const [name, token] of Object.entries(tokens)) {
+      const { body } = await call(cluster.url(0), 'GET', '/v1/whoami', undefined, bearing(token));
+      expect(body).toMatchObject(name === 'deleted' ? { error: 'unauthorized' } : { name, write: [`${name}*`] });
+    }
+    expect(await contentOf(cluster.url(0))).toMatchObject(expected);
+    expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
+    if (level >= 11) await expectInvitations(cluster.url(0), JSON.parse(readFileSync(at('invitations.json'), 'utf8')));
+    if (level >= 11) await expectExternalNodes(cluster.url(0));
+    if (level >= 12) await expectDepartures(cluster.url(0), JSON.parse(readFileSync(at('departures.json'), 'utf8')));
+    if (level >= 14) await expectEnvironmentsAndNames(cluster.url(0));
+    if (level >= 14) await expectReaders(cluster.url(0), JSON.parse(readFileSync(at('readers.json'), 'utf8')));
+    // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
+    for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
+      await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));
+      expect((await call(cluster.url(0), 'GET', `/v1/services/${name}/one`)).body).toMatchObject({ draining: true });
+    }
+    await waitFor(async () => (await cluster.status(0)).feature_level === latestLevel || undefined, {
+      timeoutMs: 60_000,
+      what: 'the latest feature level',
+    });
+  };
+  return { cluster, roles, at, level, levelNine, continues };
+}
+
+/**
+ * The gate starts a whole cluster only on the oldest and the newest data. For every archive, it restores the backup, and
+ * `test/state/registry/invariants.test.ts` opens a data directory.
+ */
+const forClusters = archives.filter(
+  (archive) => isLongRun || levelOf(archive) === 5 || levelOf(archive) >= latestReleasedLevel,
+);
+
+// If one of these tests fails, migrate the old format. Never replace the archive of a published release.
+test.each(forClusters)('members continue with the data directories in %s', async (archive) => {
+  const { cluster, roles, level, levelNine, continues } = await unpack(archive);
+  for (const i of cluster.members.keys()) cluster.startMember(i);
+  await cluster.ready();
+  await continues();
+  if (levelNine) {
+    const { lasting, leased, past } = levelNine;
+    const supersets = Object.entries(past).map(([kind, items]) => [kind, expect.arrayContaining([...items])]);
+    expect(await levelNineContentOf(cluster.url(0))).toMatchObject({
+      lasting,
+      leased,
+      past: Object.fromEntries(supersets),
+    });
+  }
+  if (level >= 12) await expectExpectationsInHistory(cluster.url(0));
+  // These changes are older than the snapshot, so only the history on disk has them.
+  const { body: history } = await call(cluster.url(0), 'GET', '/v1/history?service=in-snapshot&type=registered');
+  const registered = (history as HistoryPage).changes.map(({ record }) => record.id);
+  expect(registered).toEqual(['expired', 'deregistered', 'drained', 'updated', 'plain']);
+  await cluster.sameState();
+  expect((await cluster.status(0)).members.map(({ member_role }) => member_role)).toEqual(roles);
+});
+
+test.each(archives)('a member continues with the backup in %s', async (archive) => {
+  const { cluster, at, level, levelNine, continues } = await unpack(archive);
+  if (level >= 12) await expectRowsAndRosters(cluster.directory);
+  if (level >= 13) await expectAlignmentAndRemovals(cluster.directory);
+  rmSync(at('node-1'), { recursive: true });
+  await restoreBackup(at('backup.snapshot'), at('node-1'), Date.now());
+  cluster.startMember(0, { MANIFEST_PEERS: '' });
+  await cluster.leader(60_000);
+  await continues();
+  if (levelNine) {
+    const leased = { lockedKeys: [], sessions: [], locks: [], leaders: [] };
+    expect(await levelNineContentOf(cluster.url(0))).toMatchObject({ lasting: levelNine.lasting, leased });
+  }
+});
+
+// In the gate, `clients/python/tests/test_causes.py` checks these calls against the stub of an older member.
+test.runIf(isLongRun)('the Python client drains and deregisters with a reason at a released member', async () => {
+  const cluster = await Cluster.start({ nodes: 1, manual: true });
+  onTestFinished(() => cluster.stop());
+  cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks, bundle));
+  await cluster.ready();
+  await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/live_tests', '-p', 'test_live_released.py'], {
+    MANIFEST_TEST_URLS: cluster.url(0),
+  });
+});
+
+// In the gate, `feature-levels.test.ts` and the upgrade from the latest release check that a level waits for all members.
+test.runIf(isLongRun)(
+  "Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards",
+  async () => {
+    const released = await buildRelease(firstCommitWithChecks, bundle);
+    const cluster = await Cluster.start({ nodes: 2, manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    cluster.startMember(0);
+    cluster.startMember(1, {}, released);
+    await cluster.ready();
+    const target = `127.0.0.1:${await freePorts(1)}`;
+    const registerWithConsul = async () => {
+      const Check = { TCP: target, Interval: '2s', Timeout: '8s', FailuresBeforeCritical: 3 };
+      expect((await call(cluster.url(0), 'PUT', '/v1/agent/service/register', { Name: 'db', Check })).status).toBe(200);
+      const [{ timeout, failures_before_critical }] = (await call(cluster.url(1), 'GET', '/v1/services')).body.find(
+        ({ name }: { name: string }) => name === 'db',
+      ).checks;
+      return [timeout, failures_before_critical];
+    };
+    expect(await registerWithConsul()).toEqual([2, undefined]);
+    const native = registration('web', 'web-1', { checks: [{ type: 'tcp', target, failures_before_critical: 3 }] });
+    expect((await call(cluster.url(0), 'POST', '/v1/services', native)).body.message).toMatch(/Upgrade .*node-2/);
+
+    await cluster.kill(1, 'SIGTERM');
+    cluster.startMember(1);
+    await cluster.ready();
+    await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
+    expect(await registerWithConsul()).toEqual([8, 3]);
+    await cluster.sameState();
+  },
+);
+
+// In the gate, `released-logs.gate.test.ts` and `test/client-cases/environment.test.ts` check the same promise.
+test.runIf(isLongRun)(
+  '0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade',
+  async () => {
+    const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve, bundle));
+    await cluster.ready();
+    const url = cluster.url(0);
+    const service = { Name: 'ledger', Address: '192.0.2.1', Port: 80, Tags: ['prod'], Meta: { environment: 'prod' } };
+    const register = () => call(url, 'PUT', '/v1/agent/service/register', service);
+    const count = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body.length;
+    expect((await register()).status).toBe(200);
+
+    const client = new ManifestClient(url);
+    onTestFinished(() => client.close());
+    const environment = 'Prod' as 'production';
+    await client.register(registration('web', 'a', { permanent: true, metadata: { environment } }));
+    expect(await client.getInstances('web', { environment })).toHaveLength(1);
+    await client.withLock('migrate', { environment }, async () => {});
+    const script = `
+import sys
+from chora_manifest_client import ManifestClient
+client = ManifestClient(sys.argv[1])
+client.register("web", "1.0.0", {"CLI": "web"}, metadata={"environment": "dev"}, permanent=True)
+assert len(client.get_instances("web", environment="DEV")) == 1`;
+    await runPython(['-c', script, url], { PYTHONPATH: 'clients/python/src' });
+
+    expect(await count('services?service=ledger&environment=production')).toBe(0);
+    await cluster.kill(0, 'SIGTERM');
+    cluster.startMember(0);
+    await cluster.ready();
+    await expect.poll(() => count('services?service=ledger&environment=prod')).toBe(1);
+    expect(await count('health/service/ledger?tag=prod')).toBe(1);
+    expect(await count('services?service=web&environment=prod')).toBe(1);
+    await register();
+    expect(await count('services?service=ledger')).toBe(1);
+  },
+);
