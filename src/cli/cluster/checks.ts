@@ -106,7 +106,6 @@ function ofVersions({ members }: ClusterStatus): Verdict | null {
   return ['warning', `${versions.join('; ')}. New features work when all members run the same release.`];
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function ofMember(
   member: MemberStatus,
   view: StatusView | undefined,
@@ -127,22 +126,7 @@ function ofMember(
         'Check its --data-dir and --peers, and see "Replace a member" in docs/members.md.',
     ];
   }
-  if (!reachable) {
-    const ifLost = lacksMajority(cluster) ? '' : ` If it is lost, run ${memberCommand(`replace ${id}`)}.`;
-    const fix = isItself ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;
-    if (isStandbyOrReplica(member)) {
-      return [
-        'warning',
-        `${cluster.node} receives nothing from the ${member.member_role} ${id}, which does not vote. ${fix}`,
-      ];
-    }
-    if (!member.voter && !isItself) {
-      // A lost learner should be removed, not replaced, because its replacement would join as an additional voter.
-      const remedy = `Start it, or read its log. If you no longer need it, run ${removeCommand(id)}.`;
-      return ['problem', `${cluster.node} receives nothing from ${id}, which does not vote yet. ${remedy}`];
-    }
-    return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
-  }
+  if (!reachable) return judgeUnreachable(member, cluster, isItself);
   const slowness = slownessOf(member, cluster);
   if (slowness !== null) return ['problem', `${slowness}: ${describe(member)}`];
   const reminder = view?.status && reminderOf(view.status);
@@ -158,6 +142,25 @@ function ofMember(
       'Clients on this machine find it by themselves only with a correct --rest-address' +
       (address.startsWith('https:') ? ', and a certificate that they trust.' : '.'),
   ];
+}
+
+/** @param isRunning whether the member has responded to this command, although the cluster receives nothing from it */
+function judgeUnreachable(member: MemberStatus, cluster: ClusterStatus, isRunning: boolean): Verdict {
+  const { id } = member;
+  const ifLost = lacksMajority(cluster) ? '' : ` If it is lost, run ${memberCommand(`replace ${id}`)}.`;
+  const fix = isRunning ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;
+  if (isStandbyOrReplica(member)) {
+    return [
+      'warning',
+      `${cluster.node} receives nothing from the ${member.member_role} ${id}, which does not vote. ${fix}`,
+    ];
+  }
+  if (!member.voter && !isRunning) {
+    // A lost learner should be removed, not replaced, because its replacement would join as an additional voter.
+    const remedy = `Start it, or read its log. If you no longer need it, run ${removeCommand(id)}.`;
+    return ['problem', `${cluster.node} receives nothing from ${id}, which does not vote yet. ${remedy}`];
+  }
+  return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
 }
 
 /** Whether a server runs at the address, but the command lacks the CA or the token for it. */

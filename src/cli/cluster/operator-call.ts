@@ -82,7 +82,6 @@ export async function askAsOperator<Body>(
   return (await json(await callAsOperator(flags, request, leaving))) as Body;
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function callFirst(
   addresses: readonly string[],
   request: OutgoingRequest,
@@ -98,14 +97,7 @@ async function callFirst(
       read(url, response, await readText(response, ending.signal));
     } catch (error) {
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
-      // A 401 gets a special hint here, because the general hint suggests the token for writes, and not the admin
-      // token.
-      if (found.code === 'unauthorized' && !isForeign(found))
-        throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
-      // A 404 means that the user gave a wrong name, unless an earlier attempt had an unknown outcome: that attempt may
-      // have removed the name.
-      const isWrongName = found.code === 'not_found' && !found.details?.url && failure?.code !== 'outcome_unknown';
-      if (isWrongName) throw new CommandError(found.message, exitCodes.notFound);
+      throwIfFinal(found, failure);
       // An unknown outcome takes priority over other errors, because that member may still carry out the request.
       if (!failure || (found.code === 'outcome_unknown' && failure.code !== found.code)) failure = found;
     } finally {
@@ -118,6 +110,20 @@ async function callFirst(
     throw new CommandError(failure.message, exitCodes.unavailable, hint);
   }
   throw failure;
+}
+
+/**
+ * Throws if another member would refuse the request as well.
+ * @param earlier the failure of the members that were asked before
+ */
+function throwIfFinal(error: RegistryError, earlier: RegistryError | undefined): void {
+  // A 401 gets a special hint here, because the general hint suggests the token for writes, and not the admin token.
+  if (error.code === 'unauthorized' && !isForeign(error))
+    throw new CommandError(error.message, exitCodes.unauthorized, hintFor(error));
+  // A 404 means that the user gave a wrong name, unless an earlier attempt had an unknown outcome: that attempt may have
+  // removed the name.
+  const isWrongName = error.code === 'not_found' && !error.details?.url && earlier?.code !== 'outcome_unknown';
+  if (isWrongName) throw new CommandError(error.message, exitCodes.notFound);
 }
 
 /**

@@ -73,7 +73,6 @@ function isConsulBody(document: Written): boolean {
 }
 
 /** @throws CommandError */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function servicesInConsulFiles(files: readonly InputFile[]): ConsulFiles {
   const warnings: string[] = [];
   const byId = new Map<string, FileService>();
@@ -93,27 +92,42 @@ export function servicesInConsulFiles(files: readonly InputFile[]): ConsulFiles 
       const earlier = byId.get(service.id);
       if (earlier)
         warnings.push(`${source}: the service "${service.id}" replaces one with that id in ${earlier.source}.`);
-      const lost = Object.keys(given).filter((key) => withoutEffect.includes(plain(key)) && given[key]);
-      if (lost.length > 0) warnings.push(`${source}: Manifest does not use ${lost.join(', ')} of "${service.id}".`);
-      if (parseObjects(given, 'check', notObjects).some((check) => valueIn(check, 'tcpusetls') === true)) {
-        warnings.push(`${source}: Manifest does not use tcp_use_tls of "${service.id}". The check only connects.`);
-      }
+      warnings.push(...warnOfUnusedFields(given, service, notObjects));
       byId.set(service.id, service);
     }
     separateChecks.push(...parseObjects(agent, 'check', notObjects).map((check) => [source, check] as const));
   }
-  for (const [source, check] of separateChecks) {
-    const [id, serviceId] = [textIn(check, 'id') || textIn(check, 'name'), textIn(check, 'serviceid')];
-    const service = serviceId === '' ? undefined : byId.get(serviceId);
-    const neighbours = serviceId === '' ? [...byId.values()].filter((each) => each.source === source) : [];
-    if (service) byId.set(serviceId, withCheck(service, checkBodyOf(check, id)));
-    else if (neighbours.length === 0)
-      warnings.push(`${source}: the check "${id}" was skipped. ${whyUnattached(serviceId)}`);
-    // In Consul, a failing check of the node takes its services out. Without the check, a dead instance would get traffic.
-    const refusal = `The check "${id}" in this file has no service_id. ${whyUnattached('')}`;
-    for (const each of neighbours) byId.set(each.id, { ...each, refusal });
-  }
+  for (const [source, check] of separateChecks) warnings.push(...attachCheck(check, source, byId));
   return { services: [...byId.values()], warnings };
+}
+
+function warnOfUnusedFields(given: Written, { source, id }: FileService, notObjects: Mistake): string[] {
+  const warnings: string[] = [];
+  const lost = Object.keys(given).filter((key) => withoutEffect.includes(plain(key)) && given[key]);
+  if (lost.length > 0) warnings.push(`${source}: Manifest does not use ${lost.join(', ')} of "${id}".`);
+  if (parseObjects(given, 'check', notObjects).some((check) => valueIn(check, 'tcpusetls') === true)) {
+    warnings.push(`${source}: Manifest does not use tcp_use_tls of "${id}". The check only connects.`);
+  }
+  return warnings;
+}
+
+/**
+ * Adds a check that stands outside of any service to its service in `byId`.
+ * @returns a warning if the check is skipped
+ */
+function attachCheck(check: Written, source: string, byId: Map<string, FileService>): string[] {
+  const [id, serviceId] = [textIn(check, 'id') || textIn(check, 'name'), textIn(check, 'serviceid')];
+  const service = serviceId === '' ? undefined : byId.get(serviceId);
+  if (service) {
+    byId.set(serviceId, withCheck(service, checkBodyOf(check, id)));
+    return [];
+  }
+  const neighbours = serviceId === '' ? [...byId.values()].filter((each) => each.source === source) : [];
+  if (neighbours.length === 0) return [`${source}: the check "${id}" was skipped. ${whyUnattached(serviceId)}`];
+  // In Consul, a failing check of the node takes its services out. Without the check, a dead instance would get traffic.
+  const refusal = `The check "${id}" in this file has no service_id. ${whyUnattached('')}`;
+  for (const each of neighbours) byId.set(each.id, { ...each, refusal });
+  return [];
 }
 
 function whyUnattached(serviceId: string): string {

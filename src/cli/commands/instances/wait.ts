@@ -13,6 +13,8 @@ import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable } from '../../terminal/output.ts';
 import { type Exclusions, exclusionsOf, unknownRegionOf } from './excluded-instances.ts';
+import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
+import type { InstanceFilter } from '../../../shared/model/service.ts';
 
 /** `wait` has no filters for the status and the id: it waits for any instances that are up. */
 const propertyFilters = instanceFilters.filter((filter) => filter !== 'status' && filter !== 'instance_id');
@@ -48,7 +50,6 @@ The exit code is 6 if a service is not up in time.
     );
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function wait(
   names: readonly string[],
   limit: string,
@@ -73,32 +74,57 @@ async function wait(
   let hasCheckedRegion = false;
   try {
     for (let missing = names; ; await view.next(deadline())) {
-      if (view.state === 'failed') throw view.lastError;
-      // A 404 does not end the wait, because a proxy can respond with 404 while the registry behind it has not started.
-      if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
+      throwIfRejected(view);
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up${regionsOf(view, name)}\n`);
       missing = names.filter((name) => !isUp(name));
       if (missing.length === 0) return;
       if (view.state === 'live' && !hasCheckedRegion) {
         hasCheckedRegion = true;
-        // An unknown region does not end the wait, because its sync may not have started yet.
-        void unknownRegionOf(client.calls, filter).then((message) => {
-          if (message) io.writeError(`warning: ${printable(message)}\n`);
-        });
+        void warnOfUnknownRegion(client.calls, filter, io);
       }
-      if (!deadline().aborted) continue;
-      const unknownRegion = view.state === 'live' ? await unknownRegionOf(client.calls, filter) : null;
-      if (unknownRegion) {
-        const summary = `not up after ${timeout}: ${missing.join(', ')}`;
-        throw new CommandError(`${summary}\n  ${printable(unknownRegion)}`, exitCodes.timedOut);
-      }
-      const unmet = { ...filter, services: missing, ...(preview && { include_environment: preview }) };
-      const excluded = view.state === 'live' ? await exclusionsOf(client.calls, unmet) : null;
-      throw timedOut(`${printable(whereOf(filter, preview))} after ${timeout}`, missing, count, view, excluded);
+      if (deadline().aborted)
+        throw await explainTimeout(client.calls, view, missing, { filter, preview, count, timeout });
     }
   } finally {
     client.close();
   }
+}
+
+function throwIfRejected(view: ServiceView): void {
+  if (view.state === 'failed') throw view.lastError;
+  // A 404 does not end the wait, because a proxy can respond with 404 while the registry behind it has not started.
+  if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
+}
+
+/** An unknown region does not end the wait, because its sync may not have started yet. */
+async function warnOfUnknownRegion(calls: RegistryCalls, filter: InstanceFilter, io: CommandIo): Promise<void> {
+  const message = await unknownRegionOf(calls, filter);
+  if (message) io.writeError(`warning: ${printable(message)}\n`);
+}
+
+/** What the command waits for. */
+interface Goal {
+  readonly filter: InstanceFilter;
+  readonly preview: ReturnType<typeof previewOfCommand>;
+  readonly count: number;
+  readonly timeout: string;
+}
+
+/** Asks the registry why the services in `missing` are not up, and returns the command's error. */
+async function explainTimeout(
+  calls: RegistryCalls,
+  view: ServiceView,
+  missing: readonly string[],
+  { filter, preview, count, timeout }: Goal,
+): Promise<CommandError> {
+  const unknownRegion = view.state === 'live' ? await unknownRegionOf(calls, filter) : null;
+  if (unknownRegion) {
+    const summary = `not up after ${timeout}: ${missing.join(', ')}`;
+    return new CommandError(`${summary}\n  ${printable(unknownRegion)}`, exitCodes.timedOut);
+  }
+  const unmet = { ...filter, services: missing, ...(preview && { include_environment: preview }) };
+  const excluded = view.state === 'live' ? await exclusionsOf(calls, unmet) : null;
+  return timedOut(`${printable(whereOf(filter, preview))} after ${timeout}`, missing, count, view, excluded);
 }
 
 /** Names the regions in which a service is up, with a space before them. It is empty if a local instance is up. */
