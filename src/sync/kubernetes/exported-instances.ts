@@ -32,78 +32,98 @@ interface Target extends Health {
  * Returns the instances of one service of Manifest, and messages about what cannot be exported.
  * @param exported all Services that are exported under `name`
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function exportedInstances(
   source: string,
   name: string,
   exported: readonly ExportedService[],
 ): { instances: SourceInstance[]; skipped: Omissions | undefined; problems: string[] } {
-  const instances = new Map<string, SourceInstance>();
-  const ids = new Set<string>();
-  const mainInterfaces = new Map<string, string | undefined>();
-  const problems = new Set<string>();
-  let skipped: Omissions | undefined;
-  const skip = (count: number, problem: string) => {
-    problems.add(problem);
-    skipped = { count: (skipped?.count ?? 0) + count, example: skipped?.example ?? problem };
-  };
+  const collector = new InstanceCollector(source, name);
   // Older Services come first, so that a new Service never changes the id of an existing instance.
   const order = ({ service }: ExportedService) => `${service.metadata.creationTimestamp} ${keyOf(service)}`;
-  for (const { service, slices } of exported.toSorted((a, b) => compareText(order(a), order(b)))) {
-    const problem = labelProblem(labels.export, name) ?? obstacleTo(service);
+  for (const each of exported.toSorted((a, b) => compareText(order(a), order(b)))) collector.addService(each);
+  return { instances: collector.listInstances(), skipped: collector.skipped, problems: [...collector.problems] };
+}
+
+/** Collects the instances of all Services that are exported under one name. */
+class InstanceCollector {
+  readonly problems = new Set<string>();
+  skipped: Omissions | undefined;
+  readonly #source: string;
+  readonly #name: string;
+  /** The key is the namespace and the name of a target, so a pod that several Services select is one instance. */
+  readonly #targets = new Map<string, { instance: SourceInstance; readonly main: string | undefined }>();
+  readonly #ids = new Set<string>();
+
+  constructor(source: string, name: string) {
+    this.#source = source;
+    this.#name = name;
+  }
+
+  addService({ service, slices }: ExportedService): void {
+    const isBalancer = service.spec.type === 'LoadBalancer';
+    const problem = labelProblem(labels.export, this.#name) ?? obstacleTo(service);
     if (problem !== null) {
       // A Service counts even without an endpoint, because its label asks for an export.
-      const count = service.spec.type === 'LoadBalancer' ? 1 : Math.max(1, podsOf(service, slices).length);
-      skip(count, `the Service ${keyOf(service)} is not exported: ${problem}`);
-      continue;
+      const count = isBalancer ? 1 : Math.max(1, podsOf(service, slices).length);
+      this.#skip(count, `the Service ${keyOf(service)} is not exported: ${problem}`);
+      return;
     }
     for (const warning of [portLabelProblem(service), missingSlices(service, slices)])
-      if (warning) problems.add(warning);
-    const { namespace, labels: given = {} } = service.metadata;
+      if (warning) this.problems.add(warning);
     const version = versionOf(service);
+    const pods = podsOf(service, slices);
+    for (const target of isBalancer ? balancersOf(service, pods) : pods) this.#addTarget(target, service, version);
+  }
+
+  #addTarget(target: Target, service: Service, version: string): void {
+    const { interfaces, main } = interfacesOf(service, target.host, target.ports);
+    if (Object.keys(interfaces).length === 0) {
+      this.#skip(
+        1,
+        `the Service ${keyOf(service)} has endpoints without a port, which are not exported. ` +
+          'Give the Service a port whose targetPort all its pods have.',
+      );
+      return;
+    }
+    const { namespace, labels: given = {} } = service.metadata;
+    const key = `${namespace}/${target.name}`;
+    const known = this.#targets.get(key);
+    if (known) {
+      known.instance = { ...known.instance, interfaces: { ...interfaces, ...known.instance.interfaces } };
+      return;
+    }
+    const id = idOf(this.#source, namespace, target.name, this.#ids);
+    this.#ids.add(id);
     // The registry validates the environment, and its refusal names the allowed values.
     const environment = longName(given[labels.environment]) as Environment | undefined;
-    const pods = podsOf(service, slices);
-    for (const target of service.spec.type === 'LoadBalancer' ? balancersOf(service, pods) : pods) {
-      const { interfaces, main } = interfacesOf(service, target.host, target.ports);
-      if (Object.keys(interfaces).length === 0) {
-        skip(
-          1,
-          `the Service ${keyOf(service)} has endpoints without a port, which are not exported. ` +
-            'Give the Service a port whose targetPort all its pods have.',
-        );
-        continue;
-      }
-      const key = `${namespace}/${target.name}`;
-      const known = instances.get(key);
-      if (known) {
-        instances.set(key, { ...known, interfaces: { ...interfaces, ...known.interfaces } });
-        continue;
-      }
-      const id = idOf(source, namespace, target.name, ids);
-      ids.add(id);
-      mainInterfaces.set(key, main);
-      instances.set(key, {
-        name,
-        id,
-        version,
-        interfaces,
-        metadata: {
-          kubernetes_namespace: namespace,
-          kubernetes_service: service.metadata.name,
-          ...(target.zone && { zone: target.zone }),
-          ...(environment && { environment }),
-        },
-        status: target.isServing ? 'up' : 'unhealthy',
-        draining: target.isTerminating,
-      });
-    }
+    const instance: SourceInstance = {
+      name: this.#name,
+      id,
+      version,
+      interfaces,
+      metadata: {
+        kubernetes_namespace: namespace,
+        kubernetes_service: service.metadata.name,
+        ...(target.zone && { zone: target.zone }),
+        ...(environment && { environment }),
+      },
+      status: target.isServing ? 'up' : 'unhealthy',
+      draining: target.isTerminating,
+    };
+    this.#targets.set(key, { instance, main });
   }
-  const withMain = ([key, instance]: [string, SourceInstance]): SourceInstance => ({
-    ...instance,
-    metadata: { ...instance.metadata, ...mainInterfaceMetadata(instance.interfaces, mainInterfaces.get(key)) },
-  });
-  return { instances: [...instances].map(withMain), skipped, problems: [...problems] };
+
+  #skip(count: number, problem: string): void {
+    this.problems.add(problem);
+    this.skipped = { count: (this.skipped?.count ?? 0) + count, example: this.skipped?.example ?? problem };
+  }
+
+  listInstances(): SourceInstance[] {
+    return [...this.#targets.values()].map(({ instance, main }) => ({
+      ...instance,
+      metadata: { ...instance.metadata, ...mainInterfaceMetadata(instance.interfaces, main) },
+    }));
+  }
 }
 
 function obstacleTo({ metadata, spec, status }: Service): string | null {

@@ -95,6 +95,10 @@ const kubeconfig = z.object({
   }),
 });
 
+type Kubeconfig = z.infer<typeof kubeconfig>;
+type Context = NonNullable<NonNullable<Kubeconfig['contexts']>[number]['context']>;
+type User = NonNullable<NonNullable<Kubeconfig['users']>[number]['user']>;
+
 const useAccount =
   'run the sync in a pod, or use a token, a client certificate, a credential plugin or kubectl proxy (docs/kubernetes-sync.md#outside-the-cluster)';
 
@@ -126,7 +130,7 @@ export function readSavedFile(file: string, what: string): string {
 }
 
 /** No error quotes the file, because it contains secrets. */
-function parseFile(file: string): z.infer<typeof kubeconfig> {
+function parseFile(file: string): Kubeconfig {
   const content = readSavedFile(file, 'the kubeconfig');
   const hint = 'save a complete kubeconfig with: kubectl config view --minify --flatten';
   // Like kubectl, the sync reads only the first document of the file.
@@ -152,22 +156,9 @@ function parseFile(file: string): z.infer<typeof kubeconfig> {
  * @param files are merged: the first file that has a name or a `current-context` wins
  * @throws OriginError with the cause and the fix
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function accessInKubeconfig(files: readonly string[], givenContext?: string): ClusterAccess {
   const configs = files.map((file) => ({ file, ...parseFile(file) }));
-  const where = `the kubeconfig "${files.join('", "')}"`;
-  const contexts = configs.flatMap(({ contexts }) => contexts ?? []);
-  const contextName = givenContext ?? configs.find((config) => config['current-context'])?.['current-context'];
-  const context = contexts.find(({ name }) => name === contextName)?.context;
-  if (!context) {
-    throw invalid(
-      contextName ? `${where} has no context "${contextName}"` : `${where} has no current-context`,
-      contexts.length > 0
-        ? `choose one with --context: ${contexts.map(({ name }) => name).join(', ')}`
-        : 'give a file that has a cluster, a user and a context with --kubeconfig',
-    );
-  }
-  const description = `the context "${contextName}" of ${where}`;
+  const { context, description } = chooseContext(configs, givenContext);
   const clusterEntry = configs
     .flatMap(({ file, clusters }) => (clusters ?? []).map((entry) => ({ file, ...entry })))
     .find(({ name }) => name === context.cluster);
@@ -189,15 +180,8 @@ export function accessInKubeconfig(files: readonly string[], givenContext?: stri
   for (const [key, [what, hint]] of Object.entries(unsupported)) {
     if (cluster[key] || user[key]) throw invalid(`${description} uses ${what} (${key}), which is not supported`, hint);
   }
-  const server = /^\w+:\/\//.test(cluster.server ?? '') ? `${cluster.server}` : `https://${cluster.server ?? ''}`;
-  if (!server.startsWith('https://') || !URL.canParse(server)) {
-    throw invalid(
-      `${description} has no https URL as its server`,
-      'set server to a URL such as https://10.0.0.1:6443, or to http://127.0.0.1:8001 for kubectl proxy',
-    );
-  }
   const access = {
-    server: baseOf(new URL(server)),
+    server: baseOf(parseServer(cluster.server ?? '', description)),
     ca: readPem(cluster, 'certificate-authority', clusterEntry.file),
     serverName: cluster['tls-server-name'] || undefined,
     description,
@@ -207,14 +191,42 @@ export function accessInKubeconfig(files: readonly string[], givenContext?: stri
     const config = cluster.extensions?.find(({ name }) => name === pluginExtension)?.extension;
     return { ...access, credentials: () => ({}), plugin: parsePlugin(user.exec, userEntry.file, access, config) };
   }
-  const credentials = (): KubeCredentials => {
-    const tokenFile = user.tokenFile && resolve(dirname(userEntry.file), user.tokenFile);
-    const token = tokenFile ? readSavedFile(tokenFile, 'the tokenFile') : user.token;
-    const [cert, key] = ['client-certificate', 'client-key'].map((name) => readPem(user, name, userEntry.file));
-    if (cert ? key : token?.trim()) return { token: token?.trim(), cert, key };
-    throw invalid(`${description} has neither a token nor a client certificate with its key`, useAccount);
-  };
-  return { ...access, credentials };
+  return { ...access, credentials: () => readCredentials(user, userEntry.file, description) };
+}
+
+/** Returns the context with the given name, or else the current context. */
+function chooseContext(
+  configs: readonly (Kubeconfig & { readonly file: string })[],
+  givenName: string | undefined,
+): { readonly context: Context; readonly description: string } {
+  const where = `the kubeconfig "${configs.map(({ file }) => file).join('", "')}"`;
+  const contexts = configs.flatMap(({ contexts }) => contexts ?? []);
+  const contextName = givenName ?? configs.find((config) => config['current-context'])?.['current-context'];
+  const context = contexts.find(({ name }) => name === contextName)?.context;
+  if (context) return { context, description: `the context "${contextName}" of ${where}` };
+  throw invalid(
+    contextName ? `${where} has no context "${contextName}"` : `${where} has no current-context`,
+    contexts.length > 0
+      ? `choose one with --context: ${contexts.map(({ name }) => name).join(', ')}`
+      : 'give a file that has a cluster, a user and a context with --kubeconfig',
+  );
+}
+
+function parseServer(given: string, description: string): URL {
+  const server = /^\w+:\/\//.test(given) ? given : `https://${given}`;
+  if (server.startsWith('https://') && URL.canParse(server)) return new URL(server);
+  throw invalid(
+    `${description} has no https URL as its server`,
+    'set server to a URL such as https://10.0.0.1:6443, or to http://127.0.0.1:8001 for kubectl proxy',
+  );
+}
+
+function readCredentials(user: User, configFile: string, description: string): KubeCredentials {
+  const tokenFile = user.tokenFile && resolve(dirname(configFile), user.tokenFile);
+  const token = tokenFile ? readSavedFile(tokenFile, 'the tokenFile') : user.token;
+  const [cert, key] = ['client-certificate', 'client-key'].map((name) => readPem(user, name, configFile));
+  if (cert ? key : token?.trim()) return { token: token?.trim(), cert, key };
+  throw invalid(`${description} has neither a token nor a client certificate with its key`, useAccount);
 }
 
 function baseOf({ origin, pathname }: URL): string {

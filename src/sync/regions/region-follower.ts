@@ -178,37 +178,44 @@ export class RegionFollower implements Origin {
    * Follows one stream, and returns if the sync itself has ended it.
    * @throws RegistryError if the stream breaks
    */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #watch(): Promise<void> {
     const from = this.#isRefillDue() ? null : this.#revision;
+    this.#stream = new AbortController();
+    let arriving = from === null ? this.#beginState(undefined) : null;
+    for await (const event of this.#events(this.#buildQuery(from), this.#stream, this.#visibility)) {
+      if (event.type === 'compacted') arriving = this.#beginState(event.new_cluster === true);
+      else if (event.type === 'current') addToState(arriving, event.record);
+      else {
+        if (arriving) {
+          if (event.type !== 'synced') throw new Error('The region sent a change before its whole state.');
+          await this.#replaceState(arriving);
+          this.#visibility = visibilityIn(event);
+          arriving = null;
+        } else if ('record' in event && isCopied(event.record)) this.#apply(event.type, event.record);
+        this.#advanceTo(event.revision);
+        if (this.#isRefillDue()) return;
+      }
+    }
+  }
+
+  /** @param from the revision after which the stream resumes, or `null` to begin with the whole state */
+  #buildQuery(from: number | null): InstanceWatchQuery {
     const { services, environment } = this.#options;
-    const query = {
+    return {
       services,
       ...(environment === undefined ? { include_environment: allEnvironments } : { environment }),
       ...(from === null ? { initial: true } : { from }),
       ...(this.#knowsRegions && { consul: true, progress: progressSeconds }),
     };
-    this.#stream = new AbortController();
-    let arriving = from === null ? this.#beginState(undefined) : null;
-    for await (const event of this.#events(query, this.#stream, this.#visibility)) {
-      if (event.type === 'compacted') arriving = this.#beginState(event.new_cluster === true);
-      else if (event.type === 'current') {
-        const put = isCopied(event.record) && arriving?.budget.put(event.record, true).put;
-        if (put && !arriving?.services.get(put.name)?.push(put)) arriving?.services.set(put.name, [put]);
-      } else {
-        if (arriving && event.type !== 'synced') throw new Error('The region sent a change before its whole state.');
-        if (arriving) await this.#replaceState(arriving);
-        else if ('record' in event && isCopied(event.record)) this.#apply(event.type, event.record);
-        if (arriving) this.#visibility = visibilityIn(event);
-        arriving = null;
-        this.#breaks = 0;
-        this.#revision = event.revision;
-        this.#context.report.position(event.revision);
-        this.#watching.succeeded();
-        this.#probe.reached(event.revision);
-        if (this.#isRefillDue()) return;
-      }
-    }
+  }
+
+  /** Notes that the reported state is now the peer region's state at this revision. */
+  #advanceTo(revision: number): void {
+    this.#breaks = 0;
+    this.#revision = revision;
+    this.#context.report.position(revision);
+    this.#watching.succeeded();
+    this.#probe.reached(revision);
   }
 
   /** Yields the events of one stream. The client would resume a broken stream itself, but not from `#revision`. */
@@ -278,6 +285,15 @@ export class RegionFollower implements Origin {
     }
     throw new RegistryError('service_unavailable', 'The peer region did not respond.');
   }
+}
+
+function addToState(arriving: ArrivingState | null, record: RegionRecord): void {
+  if (!arriving || !isCopied(record)) return;
+  const { put: copy } = arriving.budget.put(record, true);
+  if (!copy) return;
+  const ofService = arriving.services.get(copy.name);
+  if (ofService) ofService.push(copy);
+  else arriving.services.set(copy.name, [copy]);
 }
 
 function omissionsOf({ omissions: skipped }: CopyBudget): Report {
