@@ -33,13 +33,12 @@ const oldestSupportedNode = 22;
 const minHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function warningsOf(
   options: MemberOptions,
   nodeVersion = process.versions.node,
   heapBytes = heapLimitBytes,
 ): string[] {
-  const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
+  const { host, storage } = options;
   const rules = JSON.parse(options.jwtIssuers || '[]');
   const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(rules), ...missingKeysOf(rules)];
   for (const [name, address] of Object.entries({
@@ -49,6 +48,33 @@ export function warningsOf(
     for (const problem of addressProblems(address, { isRemote: false, isEndpoint: true }))
       warnings.push(`${name}: ${problem}`);
   }
+  warnings.push(...checkPeers(options), ...checkAccess(options));
+  if (isEveryInterface(host) && /^https?:\/\/localhost[:/]/.test(options.restAddress)) {
+    warnings.push(`rest-address: only this machine can reach ${options.restAddress}; set MANIFEST_REST_ADDRESS`);
+  }
+  // The default leaves room for a second copy of the state, which only the transfer of a snapshot needs.
+  if ((options.maxStateBytes ?? 0) > 2 * processBudget.state) {
+    warnings.push(
+      `max-state-bytes: this member can run out of memory before the quota is reached; set it to ${processBudget.state} or less, or raise --max-old-space-size`,
+    );
+  }
+  if (heapBytes < minHeapMiB * 2 ** 20) {
+    warnings.push(
+      `the heap is smaller than ${minHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${minHeapMiB} or more`,
+    );
+  }
+  if (storage === 'memory')
+    warnings.push('storage: this member loses all data when it stops; use memory only for tests');
+  if (Number.parseInt(nodeVersion, 10) < oldestSupportedNode) {
+    warnings.push(
+      `Node.js ${nodeVersion} is end-of-life and gets no security fixes; use ${oldestSupportedNode} or later`,
+    );
+  }
+  return warnings;
+}
+
+function checkPeers({ peers, joins, nodeId, peerHost, peerPort }: MemberOptions): string[] {
+  const warnings: string[] = [];
   // A member that joins need not list all members, so the number of its peers means nothing.
   if (peers.size % 2 === 0 && !joins) {
     warnings.push(`peers: ${peers.size} members tolerate no more failures than ${peers.size - 1}; use an odd number`);
@@ -72,6 +98,12 @@ export function warningsOf(
       `node-id: this member is ${nodeId}, but it listens on ${listensOn}, which peers gives to ${owner}; correct node-id or peers`,
     );
   }
+  return warnings;
+}
+
+function checkAccess(options: MemberOptions): string[] {
+  const { peers, host, authTokens, clusterSecrets } = options;
+  const warnings: string[] = [];
   const gaps = [
     anonymousOf(options) !== 'none' && `anybody who can reach this member can ${anonymousOf(options)}`,
     schemeOf(options) === 'http' && 'clients can use it without TLS',
@@ -88,27 +120,6 @@ export function warningsOf(
   if (clusterSecrets === null && peers.size > 1) {
     warnings.push(
       'cluster-secret: not set, so every process on this machine can act as a member; create one with: chora-manifest secret --file cluster-secret',
-    );
-  }
-  if (isEveryInterface(host) && /^https?:\/\/localhost[:/]/.test(options.restAddress)) {
-    warnings.push(`rest-address: only this machine can reach ${options.restAddress}; set MANIFEST_REST_ADDRESS`);
-  }
-  // The default leaves room for a second copy of the state, which only the transfer of a snapshot needs.
-  if ((options.maxStateBytes ?? 0) > 2 * processBudget.state) {
-    warnings.push(
-      `max-state-bytes: this member can run out of memory before the quota is reached; set it to ${processBudget.state} or less, or raise --max-old-space-size`,
-    );
-  }
-  if (heapBytes < minHeapMiB * 2 ** 20) {
-    warnings.push(
-      `the heap is smaller than ${minHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${minHeapMiB} or more`,
-    );
-  }
-  if (storage === 'memory')
-    warnings.push('storage: this member loses all data when it stops; use memory only for tests');
-  if (Number.parseInt(nodeVersion, 10) < oldestSupportedNode) {
-    warnings.push(
-      `Node.js ${nodeVersion} is end-of-life and gets no security fixes; use ${oldestSupportedNode} or later`,
     );
   }
   return warnings;

@@ -15,7 +15,6 @@ export interface RequestHead {
 const connectionFields = new Set(['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding', 'upgrade']);
 
 /** @returns `null` when the request is malformed (RFC 9113, sections 8.1.1 to 8.3.1) */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function requestHead(fields: readonly FieldLine[]): RequestHead | null {
   let method: string | undefined;
   let scheme: string | undefined;
@@ -34,14 +33,20 @@ export function requestHead(fields: readonly FieldLine[]): RequestHead | null {
   // This also refuses CONNECT, which has neither scheme nor path and is meant for proxies.
   if (!method || !scheme || !path) return null;
   const rest = fields.slice(regular);
+  if (!rest.every(isValidField)) return null;
+  const contentLength = parseContentLength(rest);
+  return contentLength === null ? null : { method, scheme, path, authority, fields: rest, contentLength };
+}
+
+/** @returns `undefined` without the header, and `null` if it is malformed or repeated */
+function parseContentLength(fields: readonly FieldLine[]): number | null | undefined {
   let contentLength: number | undefined;
-  for (const field of rest) {
-    if (!isValidField(field)) return null;
-    if (field.name !== 'content-length') continue;
-    if (contentLength !== undefined || !/^\d{1,15}$/.test(field.value)) return null;
-    contentLength = Number(field.value);
+  for (const { name, value } of fields) {
+    if (name !== 'content-length') continue;
+    if (contentLength !== undefined || !/^\d{1,15}$/.test(value)) return null;
+    contentLength = Number(value);
   }
-  return { method, scheme, path, authority, fields: rest, contentLength };
+  return contentLength;
 }
 
 export function areValidTrailers(fields: readonly FieldLine[]): boolean {

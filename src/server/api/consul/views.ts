@@ -253,7 +253,6 @@ export function viewOf<T>(form: Form<T>, selection: ConsulSelection): ListingVie
   };
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* encoding<T>(
   form: Form<T>,
   selection: ConsulSelection,
@@ -262,10 +261,7 @@ function* encoding<T>(
   defaultEnvironment?: Environment,
 ): Sliced<Built<Buffer>> {
   const filter = selection.filter ? parseFilter(selection.filter, form.shape) : () => true;
-  const summary = form.summarize?.();
-  const nodes = new Map<string, CatalogEntry>();
-  const parts: Buffer[] = [];
-  const regions = new Set<string>();
+  const writer = new BodyWriter(form, selection, filter);
   const elections = electionsAmong(instances);
   const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, instances, defaultEnvironment });
   const isOmitted = ({ registration: { compat } }: Instance) =>
@@ -289,25 +285,55 @@ function* encoding<T>(
   for (const instance of form.listsNodes ? yield* puttingFirst(sorted, isNode) : sorted) {
     if (slice.isOver(longStep)) yield;
     const entry = atOwnNode(entryIfMatching(instance), selection.ownNode);
-    if (!entry || !hasNames(entry, selection)) continue;
+    if (entry && hasNames(entry, selection)) writer.add(entry, instance.registration.datacenter);
+  }
+  return yield* writer.finishing();
+}
+
+/** Turns the selected entries into the JSON of one response. */
+class BodyWriter<T> {
+  readonly #form: Form<T>;
+  readonly #selection: ConsulSelection;
+  readonly #filter: (element: unknown) => boolean;
+  readonly #summary: ReturnType<NonNullable<Form<T>['summarize']>> | undefined;
+  /** The first entry of each node. */
+  readonly #nodes = new Map<string, CatalogEntry>();
+  readonly #parts: Buffer[] = [];
+  readonly #regions = new Set<string>();
+
+  constructor(form: Form<T>, selection: ConsulSelection, filter: (element: unknown) => boolean) {
+    this.#form = form;
+    this.#selection = selection;
+    this.#filter = filter;
+    this.#summary = form.summarize?.();
+  }
+
+  /** @param region the peer region, if the entry is a copy */
+  add(entry: CatalogEntry, region: string | undefined): void {
+    const form = this.#form;
     const nodeKey = nodeKeyOf(entry);
-    const first = nodes.get(nodeKey) ?? entry;
-    nodes.set(nodeKey, first);
-    summary?.see?.(entry);
-    for (const element of form.elementsOf(entry, selection, first).filter(filter)) {
-      if (instance.registration.datacenter) regions.add(instance.registration.datacenter);
+    const first = this.#nodes.get(nodeKey) ?? entry;
+    this.#nodes.set(nodeKey, first);
+    this.#summary?.see?.(entry);
+    for (const element of form.elementsOf(entry, this.#selection, first).filter(this.#filter)) {
+      if (region) this.#regions.add(region);
       const key = form.keyOf ? `${JSON.stringify(form.keyOf(element))}:` : '';
-      if (summary) summary.add(element);
-      else parts.push(Buffer.from(`${parts.length === 0 ? '' : ','}${key}${JSON.stringify(element)}`));
+      if (this.#summary) this.#summary.add(element);
+      else this.#parts.push(Buffer.from(`${this.#parts.length === 0 ? '' : ','}${key}${JSON.stringify(element)}`));
     }
   }
-  if (selection.ownNode && form.ofEmptyNode && nodes.size === 0 && selection.nodeMeta.length === 0) {
-    const body = form.ofEmptyNode(selection.ownNode, selection.datacenter, filter);
-    return { body: Buffer.from(JSON.stringify(body)), regions: [] };
+
+  *finishing(): Sliced<Built<Buffer>> {
+    const form = this.#form;
+    const { ownNode, datacenter, nodeMeta } = this.#selection;
+    if (ownNode && form.ofEmptyNode && this.#nodes.size === 0 && nodeMeta.length === 0) {
+      return { body: Buffer.from(JSON.stringify(form.ofEmptyNode(ownNode, datacenter, this.#filter))), regions: [] };
+    }
+    const regions = [...this.#regions];
+    if (this.#summary) return { body: Buffer.from(JSON.stringify(this.#summary.result())), regions };
+    const [begin = '', end = ''] = form.keyOf ? '{}' : '[]';
+    return { body: yield* concatenating([Buffer.from(begin), ...this.#parts, Buffer.from(end)]), regions };
   }
-  if (summary) return { body: Buffer.from(JSON.stringify(summary.result())), regions: [...regions] };
-  const [begin = '', end = ''] = form.keyOf ? '{}' : '[]';
-  return { body: yield* concatenating([Buffer.from(begin), ...parts, Buffer.from(end)]), regions: [...regions] };
 }
 
 function* puttingFirst(

@@ -41,7 +41,6 @@ const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
  * Finds the instances that match a name and get traffic, which the table in `shared/model/traffic.ts` decides.
  * @returns `null` if the name does not exist, and an empty list if it is only the end of a longer name
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* findingTargets(
   all: readonly Instance[],
   name: ServiceName,
@@ -54,6 +53,14 @@ export function* findingTargets(
   const isSelected = matcherFor(name);
   // With a default environment, a name can be empty although it has instances after the label of another environment.
   const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections, instances: all });
+  const isInLongerName = (instance: Instance, shown: ShownService) =>
+    endsNameOf(instance, shown, name) ||
+    (!!defaultEnvironment && isSelectedAnywhere(instance) && !!endpointFor(instance, shown, name));
+  const isOwnName = (host: string, instance: Instance, shown: ShownService) => {
+    const alias = isIP(host) === 0 ? parseHost(host, datacenter) : null;
+    if (alias?.kind !== 'service' || !isInRegionOf(alias, instance)) return false;
+    return matcherFor(alias)(instance) && !!endpointFor(instance, shown, alias);
+  };
   const instances = name.datacenter === nearestDatacenter ? yield* findingNearest(all, name, isSelected) : all;
   const found = new Map<string, DnsTarget>();
   let best = never;
@@ -64,20 +71,14 @@ export function* findingTargets(
     const shown = choice === never || choice > best ? null : shownService(instance);
     if (!shown) continue;
     const endpoint = isSelected(instance) && endpointFor(instance, shown, name);
-    hasLongerName ||=
-      !endpoint &&
-      (endsNameOf(instance, shown, name) ||
-        (!!defaultEnvironment && isSelectedAnywhere(instance) && !!endpointFor(instance, shown, name)));
-    const given = endpoint && hostFor(instance, endpoint);
-    if (!endpoint || !given) continue;
-    const alias = isIP(given) === 0 ? parseHost(given, datacenter) : null;
+    if (!endpoint) {
+      hasLongerName ||= isInLongerName(instance, shown);
+      continue;
+    }
+    const given = hostFor(instance, endpoint);
+    if (!given) continue;
     // An alias to a name of the instance itself would be a loop. Consul returns the address of the node then.
-    const isOwnName =
-      alias?.kind === 'service' &&
-      isInRegionOf(alias, instance) &&
-      matcherFor(alias)(instance) &&
-      !!endpointFor(instance, shown, alias);
-    const host = (isOwnName && machineOf(instance)) || given;
+    const host = (isOwnName(given, instance, shown) && machineOf(instance)) || given;
     if (choice < best) found.clear();
     best = choice;
     found.set(`${host} ${endpoint.port}`, {
