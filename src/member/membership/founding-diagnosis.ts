@@ -234,75 +234,137 @@ function unconfirmed(situation: FoundingSituation): Found {
 }
 
 /** Explains, from the view of a member that takes part in a cluster, why other members do not. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function diagnoseMember(situation: FoundingSituation): readonly Finding[] {
-  const { self, configured, founders, membership, heard, unconnected, silent, active, generation = 0 } = situation;
+  const { self, founders, membership } = situation;
+  if (membership !== null && !isMember(membership, self.id)) {
+    // After a restart, the log may not be applied up to the entry that added this member.
+    return idsOf(directoriesOf(founders, membership)).includes(self.id) ? [finding('removed', [self.id])] : [];
+  }
+  const census = takeCensus(situation);
+  return (
+    findSupersededDirectory(situation, census) ??
+    findDuplicateName(situation, census) ??
+    findOwnForeignDirectory(situation, census) ??
+    findRestoredCluster(situation, census) ??
+    findEarlierCluster(situation, census) ??
+    findBlockedRestore(situation, census) ??
+    findLostData(situation, census) ??
+    findWrongSettings(situation, census)
+  );
+}
+
+/** Which members of this member's cluster run, and with which data. */
+interface Census {
+  readonly members: readonly NodeId[];
+  readonly voters: readonly NodeId[];
+  /** The voters that run with this cluster's data. */
+  readonly running: readonly NodeId[];
+  readonly hasMajority: boolean;
+  /** The running voters and this member, which is listed even if it does not vote. */
+  readonly withOldData: readonly NodeId[];
+  /** The members that introduce themselves with another data directory than this cluster knows. */
+  readonly replaced: readonly NodeId[];
+  /** The replaced members that take part in another cluster. */
+  readonly elsewhere: readonly NodeId[];
+  /** Whether that other cluster has a founder with this member's name. */
+  readonly isReplaced: boolean;
+}
+
+function takeCensus({ self, founders, membership, heard, active }: FoundingSituation): Census {
   const belongs = (id: NodeId) => membership === null || isMember(membership, id);
-  const directories = directoriesOf(founders, membership);
-  // After a restart, the log may not be applied up to the entry that added this member.
-  if (!belongs(self.id)) return idsOf(directories).includes(self.id) ? [finding('removed', [self.id])] : [];
   const replaced = idsOf(
-    directories.filter(
+    directoriesOf(founders, membership).filter(
       ({ id, incarnation }) => belongs(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,
     ),
   );
-  const outdated = directories.find(({ id, incarnation }) => {
-    if (id === self.id) return incarnation !== self.incarnation;
-    return replaced.includes(id) && areSameFounders(heard.get(id)?.founders ?? [], founders);
-  });
-  // A member that rejoined sees its earlier directory in the membership until it has applied the log, which is fine.
-  if (outdated && membership && generationOf(membership, outdated.id) > (outdated.id === self.id ? generation : 0)) {
-    return [finding('directory-superseded', [outdated.id])];
-  }
-  // A name that is active and also arrives with another directory runs twice: its configuration was probably copied.
-  const twice = replaced.find((id) => active.includes(id));
-  if (twice) return [finding('name-duplicated', [twice], heard.get(twice)?.machine ?? '')];
   const members = membership ? memberIds(membership) : idsOf(founders);
   const voters = membership?.voters ?? idsOf(founders);
   const elsewhere = replaced.filter((id) => heard.get(id)?.founded);
   const isReplaced = elsewhere.some((id) => incarnationIn(heard.get(id)?.founders ?? [], self.id) !== undefined);
-  // If this cluster has a majority, its data wins, and the members of the other cluster must give up theirs.
   const running = [self.id, ...active].filter((id) => voters.includes(id));
   const hasMajority = running.length * 2 > voters.length;
-  if (!hasMajority && (isReplaced || elsewhere.length * 2 > voters.length)) {
-    const stopped = stoppedPeers(unconnected).filter((id) => members.includes(id) && !elsewhere.includes(id));
-    if (elsewhere.length * 2 <= voters.length && stopped.length > 0) {
-      return [finding('clusters-undecided', [self.id, ...elsewhere], stopped)];
-    }
-    const remedy = finding(isReplaced ? 'needs-replacement' : 'needs-joining', [self.id], situation.inMemory);
-    return [finding('directory-foreign', [self.id], elsewhere), remedy];
-  }
-  // This member is listed as having old data even if it does not vote.
   const withOldData = [...new Set([self.id, ...running])];
-  const restored = replaced.filter((id) => isRestored(heard.get(id)?.founders ?? []));
-  if (restored.length > 0) {
-    const isAlone = restored.every((id) => memberCount(heard.get(id)) === 1);
-    const theirs = restored.flatMap((id) => {
-      const { membership } = heard.get(id) ?? {};
-      return membership ? memberIds(membership) : [id];
-    });
-    return [oldAndRestored(restored, [...new Set(theirs)], isAlone, withOldData, hasMajority)];
+  return { members, voters, running, hasMajority, withOldData, replaced, elsewhere, isReplaced };
+}
+
+function findSupersededDirectory(situation: FoundingSituation, { replaced }: Census): Found {
+  const { self, founders, membership, heard, generation = 0 } = situation;
+  const outdated = directoriesOf(founders, membership).find(({ id, incarnation }) => {
+    if (id === self.id) return incarnation !== self.incarnation;
+    return replaced.includes(id) && areSameFounders(heard.get(id)?.founders ?? [], founders);
+  });
+  if (!outdated || !membership) return null;
+  // A member that rejoined sees its earlier directory in the membership until it has applied the log, which is fine.
+  const isSuperseded = generationOf(membership, outdated.id) > (outdated.id === self.id ? generation : 0);
+  return isSuperseded ? [finding('directory-superseded', [outdated.id])] : null;
+}
+
+/** A name that is active and also arrives with another directory runs twice: its configuration was probably copied. */
+function findDuplicateName({ heard, active }: FoundingSituation, { replaced }: Census): Found {
+  const twice = replaced.find((id) => active.includes(id));
+  return twice ? [finding('name-duplicated', [twice], heard.get(twice)?.machine ?? '')] : null;
+}
+
+/**
+ * Reports that the other members have formed a cluster without this member's data. If this member's cluster has a
+ * majority, its data wins instead, and the members of the other cluster must give up theirs.
+ */
+function findOwnForeignDirectory({ self, unconnected, inMemory }: FoundingSituation, census: Census): Found {
+  const { members, voters, hasMajority, elsewhere, isReplaced } = census;
+  const isMajorityElsewhere = elsewhere.length * 2 > voters.length;
+  if (hasMajority || !(isReplaced || isMajorityElsewhere)) return null;
+  const stopped = stoppedPeers(unconnected).filter((id) => members.includes(id) && !elsewhere.includes(id));
+  if (!isMajorityElsewhere && stopped.length > 0) {
+    return [finding('clusters-undecided', [self.id, ...elsewhere], stopped)];
   }
+  const remedy = finding(isReplaced ? 'needs-replacement' : 'needs-joining', [self.id], inMemory);
+  return [finding('directory-foreign', [self.id], elsewhere), remedy];
+}
+
+function findRestoredCluster({ heard }: FoundingSituation, { replaced, withOldData, hasMajority }: Census): Found {
+  const restored = replaced.filter((id) => isRestored(heard.get(id)?.founders ?? []));
+  if (restored.length === 0) return null;
+  const isAlone = restored.every((id) => memberCount(heard.get(id)) === 1);
+  const theirs = restored.flatMap((id) => {
+    const { membership } = heard.get(id) ?? {};
+    return membership ? memberIds(membership) : [id];
+  });
+  return [oldAndRestored(restored, [...new Set(theirs)], isAlone, withOldData, hasMajority)];
+}
+
+/**
+ * Reports that the founders began a new cluster while the members that joined later were down. Those members get no
+ * response, so only this member can report it.
+ */
+function findEarlierCluster({ self, founders, heard }: FoundingSituation, { members }: Census): Found {
   const returned = peersThat(
     heard,
     (peer) => peer.founded && hadOtherDirectory(peer, self) && !areSameFounders(peer.founders, founders),
   ).filter((id) => !members.includes(id));
-  if (returned.length > 0) {
-    // The founders began a new cluster while the members that joined later were down. Those members get no response, so
-    // only this member can report it.
-    if (!isRestored(founders)) return [finding('earlier-cluster', returned, members)];
-    const hasOldMajority = returned.some((id) => heard.get(id)?.led);
-    return [oldAndRestored([self.id], members, members.length === 1, returned, hasOldMajority)];
-  }
+  if (returned.length === 0) return null;
+  if (!isRestored(founders)) return [finding('earlier-cluster', returned, members)];
+  const hasOldMajority = returned.some((id) => heard.get(id)?.led);
+  return [oldAndRestored([self.id], members, members.length === 1, returned, hasOldMajority)];
+}
+
+function findBlockedRestore(situation: FoundingSituation, { hasMajority, withOldData }: Census): Found {
   const waiting = restoring(situation);
-  if (waiting.length > 0 && !hasMajority) return [finding('restore-blocked', waiting, withOldData)];
-  if (replaced.length > 0) {
-    if (hasMajority && replaced.every((id) => heard.get(id)?.lostDirectory)) {
-      return replaced.map((id) => finding('rejoining', [id]));
-    }
-    const cause = isReplaced ? finding('directory-foreign', elsewhere, running) : finding('directory-new', replaced);
-    return [cause, ...lostData(replaced, [self.id], voters, situation)];
+  return waiting.length > 0 && !hasMajority ? [finding('restore-blocked', waiting, withOldData)] : null;
+}
+
+function findLostData(situation: FoundingSituation, census: Census): Found {
+  const { self, heard } = situation;
+  const { voters, running, hasMajority, replaced, elsewhere, isReplaced } = census;
+  if (replaced.length === 0) return null;
+  if (hasMajority && replaced.every((id) => heard.get(id)?.lostDirectory)) {
+    return replaced.map((id) => finding('rejoining', [id]));
   }
+  const cause = isReplaced ? finding('directory-foreign', elsewhere, running) : finding('directory-new', replaced);
+  return [cause, ...lostData(replaced, [self.id], voters, situation)];
+}
+
+function findWrongSettings(situation: FoundingSituation, { members, hasMajority }: Census): readonly Finding[] {
+  const { self, configured, founders, unconnected, silent } = situation;
   // Other peers are ignored here: they may belong to the cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);
   // Without a majority, unreachable members are reported before a wrong --peers, unless --peers lacks all addresses.

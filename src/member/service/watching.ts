@@ -24,6 +24,7 @@ import { normalizedForEvents } from './regions/region-filters.ts';
 import { bytesPerReference } from './response-memory.ts';
 import type { Watch } from './watch.ts';
 import type { WatchHub } from './watch-hub.ts';
+import { WatchProgress } from './watch-progress.ts';
 import { WatchWaiter } from './watch-waiter.ts';
 
 /**
@@ -31,12 +32,6 @@ import { WatchWaiter } from './watch-waiter.ts';
  * member.
  */
 const defaultProgressSeconds = 15;
-
-/**
- * How often a watch gets a progress event while it searches the history. The search can take minutes, and a client
- * waits only briefly for its first event.
- */
-const searchProgressMs = 200;
 
 /**
  * A watch yields to the event loop after this many records or events, because each of them is encoded and written at
@@ -55,6 +50,14 @@ function isOfTypes(event: RegistryEvent | undefined, { filter }: Watch, types?: 
 /** Returns the field with which the events `synced` and `progress` name the caller's visibility. */
 function markOf({ visibility }: ServedOptions): { readonly visibility: string } | undefined {
   return visibility?.id === undefined ? undefined : { visibility: visibility.id };
+}
+
+/**
+ * Returns whether the client's state at the revision `from` can have been read with other rights than it has now. A
+ * client that asks for all changes since the founding holds no state.
+ */
+function hasStateOfOtherRights(from: number | undefined, { visibilityRevision = -1 }: ServedOptions): boolean {
+  return from !== undefined && from > 0 && from <= visibilityRevision;
 }
 
 function outdated(): RegistryError {
@@ -78,7 +81,6 @@ export class Watching {
   watch(query: GroupedWatchQuery, options: ServedOptions): AsyncGenerator<StreamedEvent, void>;
   watch(query: InstanceWatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void>;
   watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *watch(query: Partial<GroupedWatchQuery>, options: ServedOptions): AsyncGenerator<StreamedEvent, void> {
     const {
       from,
@@ -92,26 +94,17 @@ export class Watching {
     const filter = normalizedForEvents(asked, this.#context.settings.datacenter);
     const { client } = options;
     const withState = from === undefined && initial === true;
-    for (const catalog of withState ? new ChosenRegions(this.#context.state, filter).catalogs : []) {
-      await this.#context.scheduler.inSlices(catalog.tidying(), { client });
-    }
-    await this.#readiness.ready(options);
-    if (withState) await this.#context.scheduler.turn('watch', client);
+    await this.#prepare(filter, withState, options);
     // No `await` may come between adding the watch and reading the state, or a change could be missed.
     const watch = this.#add(filter, from ?? this.#context.state.position.revision, options);
     const cluster = cluster_events ? this.#followCluster(watch, from) : null;
-    // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
-    let isProgressDue = !withState;
     const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
-    // A client that asks for all changes since the founding holds no state from other rights.
-    let startsOver = from !== undefined && from > 0 && from <= (options.visibilityRevision ?? -1);
-    const mark = markOf(options);
-    // A client must learn the visibility before it applies a change to the state that it has.
-    let isMarkDue = !withState && mark !== undefined;
+    const reports = new WatchProgress(this.#context, watch, ages, markOf(options), withState);
+    let startsOver = hasStateOfOtherRights(from, options);
     const waiter = new WatchWaiter(watch, this.#context.facilities.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, consul, ages, options);
-      let quietSinceMs = this.#context.nowMs();
+      reports.beginSilence();
       // This loop is not a separate generator, because `yield*` would keep the last event in memory until the next
       // event comes.
       while (!options.signal?.aborted) {
@@ -122,47 +115,54 @@ export class Watching {
         startsOver = false;
         const next = taken instanceof Promise ? await taken : taken;
         if (!next) {
-          // The watch waits for the scheduler, because thousands of watches can get here at once, and each searches the
-          // state.
-          await this.#context.scheduler.turn('watch', client);
-          if (options.signal?.aborted) return;
-          const { state } = this.#context;
-          const { revision, foundingRevision } = state.position;
-          // A position that this member has not reached normally comes from another cluster. For a stale watch,
-          // however, the member may just be lagging.
-          const isBehind = options.consistency === 'stale' && position >= foundingRevision;
-          const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
-          watch.moveTo(revision);
-          cluster?.jumpedTo(revision);
-          isProgressDue = isMarkDue = false;
-          yield* this.#deliverState(filter, consul, ages, options, { type: 'compacted', revision, new_cluster });
+          reports.noteState();
+          yield* this.#startOver({ watch, cluster, position }, consul, ages, options);
           continue;
         }
-        if (isMarkDue) {
-          isProgressDue = isMarkDue = false;
-          yield { type: 'progress', revision: position, ...mark };
-        }
+        if (reports.isMarkDue) yield reports.takeMark(position);
         const hasEvents = next.revisions.length > 0;
-        if (hasEvents && (yield* this.#deliver(next, watch, cluster, { consul, grouped }))) isProgressDue = false;
+        if (hasEvents && (yield* this.#deliver(next, watch, cluster, { consul, grouped }))) reports.isDue = false;
         if (cluster) yield* cluster.take(watch.position);
-        const isSearching = !hasEvents && watch.isBehind;
-        if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
-        if (isSearching) yield { type: 'progress', revision: watch.position, ...mark };
-        quietSinceMs = this.#context.nowMs();
-        // The ages describe the current state, so a watch that is behind does not report them.
-        const reportsAges = !watch.isBehind && ages.isDue;
-        const isIdle = !(isSearching || hasEvents);
-        if (reportsAges || (isIdle && isProgressDue)) {
-          isProgressDue = false;
-          yield { type: 'progress', revision: watch.position, ...ages.take(), ...mark };
-        }
-        if (!isIdle) continue;
-        isProgressDue = (await waiter.wait(this.#context.nowMs() + progress * 1_000)) === 'quiet';
+        const activity = reports.classify(hasEvents);
+        for (const report of reports.take(activity)) yield report;
+        if (activity !== 'idle') continue;
+        reports.isDue = (await waiter.wait(this.#context.nowMs() + progress * 1_000)) === 'quiet';
       }
     } finally {
       waiter.close();
       this.#hub.remove(watch);
     }
+  }
+
+  /** Waits until this member may serve the watch. A watch that begins with the state also waits for its turn. */
+  async #prepare(filter: InstanceFilter, withState: boolean, options: ServedOptions): Promise<void> {
+    const { client } = options;
+    for (const catalog of withState ? new ChosenRegions(this.#context.state, filter).catalogs : []) {
+      await this.#context.scheduler.inSlices(catalog.tidying(), { client });
+    }
+    await this.#readiness.ready(options);
+    if (withState) await this.#context.scheduler.turn('watch', client);
+  }
+
+  /** Yields the event `compacted` and the current state, because the watch cannot continue from `position`. */
+  async *#startOver(
+    { watch, cluster, position }: { watch: Watch; cluster: ClusterEventCursor | null; position: number },
+    showsConsul: boolean,
+    ages: CopyAgeReports,
+    options: ServedOptions,
+  ): AsyncGenerator<WatchEvent, void> {
+    // The watch waits for the scheduler, because thousands of watches can get here at once, and each searches the state.
+    await this.#context.scheduler.turn('watch', options.client);
+    if (options.signal?.aborted) return;
+    const { state } = this.#context;
+    const { revision, foundingRevision } = state.position;
+    // A position that this member has not reached normally comes from another cluster. For a stale watch, however, the
+    // member may just be lagging.
+    const isBehind = options.consistency === 'stale' && position >= foundingRevision;
+    const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
+    watch.moveTo(revision);
+    cluster?.jumpedTo(revision);
+    yield* this.#deliverState(watch.filter, showsConsul, ages, options, { type: 'compacted', revision, new_cluster });
   }
 
   /**

@@ -379,8 +379,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 37,
     title: 'A watch of the present state goes on from the end of its delivery',
     file: 'src/member/service/watching.ts',
-    search: 'let quietSinceMs =',
-    replacement: 'watch.moveTo(from ?? this.#context.state.position.revision); let quietSinceMs =',
+    search: 'reports.beginSilence();',
+    replacement: 'watch.moveTo(from ?? this.#context.state.position.revision); reports.beginSilence();',
     caughtBy: [
       { test: 'test/member/service/watching.gate.test.ts', named: 'of the present state misses nothing' },
       { simulatorSeeds: 30 },
