@@ -168,8 +168,8 @@ export const storageMutations: readonly Mutation[] = [
     problem: null,
     title: 'A search skips the pages of the history that have no row in the index',
     file: 'src/projections/history/archive/archive-search.ts',
-    search: '(rows[nextRow]?.lastRevision ?? 0) >= position - 1 ?',
-    replacement: 'rows[nextRow] ?',
+    search: '(rows[this.#nextRow]?.lastRevision ?? 0) >= this.position - 1 ?',
+    replacement: 'rows[this.#nextRow] ?',
     caughtBy: [
       { test: 'test/projections/history/archive/archived-changes.gate.test.ts', named: 'a row of the index is' },
     ],

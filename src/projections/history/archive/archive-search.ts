@@ -2,7 +2,7 @@ import type { Requester, Scheduler } from '../../../shared/base/runtime/schedule
 import type { HistoryPage, HistoryQuery } from '../../../shared/model/history.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
-import { IndexSearch } from '../event-index.ts';
+import { type IndexRow, IndexSearch } from '../event-index.ts';
 import { defaultHistoryLimit, describingChanges, instanceFilterOf, wantedBy } from '../past-changes.ts';
 import { maxPageBytes, memoryOfEvents } from './archive-pages.ts';
 import type { EventArchive } from './event-archive.ts';
@@ -24,7 +24,6 @@ export const maxFoundBytes = maxArchiveReads * maxPageBytes;
  * be empty although older changes match.
  * @param memoryStartMs the time after which the caller has already searched the events in memory
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export async function searchArchive(
   archive: EventArchive,
   query: HistoryQuery & { readonly before: number },
@@ -32,50 +31,95 @@ export async function searchArchive(
   scheduler: Scheduler,
   requester: Requester,
 ): Promise<Pick<HistoryPage, 'changes' | 'next' | 'searched_back_to'>> {
-  const { client } = requester;
   const { before, grouped = false, limit = defaultHistoryLimit } = query;
   const filter = instanceFilterOf(query);
   const isWanted = wantedBy(query);
   const search = new IndexSearch(query);
-  const rows = search.canSkip ? await archive.index(before, maxIndexRows, client) : [];
+  const rows = search.canSkip ? await archive.index(before, maxIndexRows, requester.client) : [];
+  const cursor = new ArchiveCursor(archive, search, rows, before, memoryStartMs);
   const events: RegistryEvent[] = [];
-  let position = before;
-  let searchedMs = memoryStartMs;
-  let [reads, bytes, nextRow] = [0, 0, 0];
-  const hasRoom = () => reads < maxArchiveReads && bytes < maxFoundBytes && nextRow < maxIndexRows;
-  while (hasRoom() && (grouped || events.length < limit) && searchedMs >= search.sinceMs) {
-    // Some rows may be obsolete, because short pages can have been merged since the index was read.
-    while ((rows[nextRow]?.firstRevision ?? -1) >= position) nextRow++;
-    // The latest events, and those that earlier builds have stored, are not in the index.
-    let row = (rows[nextRow]?.lastRevision ?? 0) >= position - 1 ? rows[nextRow++] : undefined;
-    if (row && !search.mayMatch(row)) {
-      [position, searchedMs] = [row.firstRevision, row.firstMs];
-      continue;
-    }
-    reads += row && search.names.length > 0 ? shareOfNamedRead : 1;
-    const ofRow = row && (await archive.pageOf(row, search.names, client));
-    if (!ofRow) row = undefined;
-    const part = ofRow ?? (await archive.around(position - 1, client));
-    if (!part) {
-      const isAtStart = position <= archive.startRevision + 1;
-      if (isAtStart) searchedMs = archive.startMs;
-      // Otherwise a page is damaged or missing. This response ends there, and the next one continues before the gap.
-      position = isAtStart ? 0 : await archive.startOfGap(position - 1, client);
-      break;
-    }
-    const found = part.filter((event) => event.revision < position && isWanted(event)).reverse();
+  let bytes = 0;
+  while (bytes < maxFoundBytes && (grouped || events.length < limit)) {
+    const older = await cursor.readOlder(requester.client);
+    if (!older) break;
+    const found = older.filter((event) => isWanted(event)).reverse();
     for (const event of found) events.push(event);
     bytes += memoryOfEvents(found);
-    position = row?.firstRevision ?? part[0]?.revision ?? 0;
-    searchedMs = row?.firstMs ?? part[0]?.atMs ?? searchedMs;
     await scheduler.next(requester);
   }
-  if (searchedMs < search.sinceMs) position = 0;
   const { changes, taken } = await scheduler.inSlices(describingChanges(events, filter, grouped, limit), requester);
   const last = taken < events.length ? events[taken - 1] : undefined;
+  const isExhausted = cursor.searchedMs < search.sinceMs;
+  const next = last?.revision ?? (isExhausted ? 0 : cursor.position);
   return {
     changes,
-    next: (last?.revision ?? position) > archive.startRevision + 1 ? (last?.revision ?? position) : null,
-    searched_back_to: formatTimestamp(last?.atMs ?? searchedMs),
+    next: next > archive.startRevision + 1 ? next : null,
+    searched_back_to: formatTimestamp(last?.atMs ?? cursor.searchedMs),
   };
+}
+
+/** Reads the pages of the archive from the newest to the oldest, and skips those that the index rules out. */
+class ArchiveCursor {
+  /** All events from this revision on have been searched. */
+  position: number;
+  /** The time back to which the events have been searched. */
+  searchedMs: number;
+  readonly #archive: EventArchive;
+  readonly #search: IndexSearch;
+  readonly #rows: readonly IndexRow[];
+  #nextRow = 0;
+  #reads = 0;
+
+  constructor(
+    archive: EventArchive,
+    search: IndexSearch,
+    rows: readonly IndexRow[],
+    before: number,
+    searchedMs: number,
+  ) {
+    this.#archive = archive;
+    this.#search = search;
+    this.#rows = rows;
+    this.position = before;
+    this.searchedMs = searchedMs;
+  }
+
+  /** @returns the events before `position` of the next page that can match, or `null` if this response ends here */
+  async readOlder(client: Requester['client']): Promise<readonly RegistryEvent[] | null> {
+    while (this.#reads < maxArchiveReads && this.#nextRow < maxIndexRows && this.searchedMs >= this.#search.sinceMs) {
+      const row = this.#takeRow();
+      if (!row || this.#search.mayMatch(row)) return this.#readPage(row, client);
+      this.position = row.firstRevision;
+      this.searchedMs = row.firstMs;
+    }
+    return null;
+  }
+
+  /** Returns the row of the index for the page before `position`, if that page has one. */
+  #takeRow(): IndexRow | undefined {
+    const rows = this.#rows;
+    // Some rows may be obsolete, because short pages can have been merged since the index was read.
+    while ((rows[this.#nextRow]?.firstRevision ?? -1) >= this.position) this.#nextRow++;
+    // The latest events, and those that earlier builds have stored, are not in the index.
+    return (rows[this.#nextRow]?.lastRevision ?? 0) >= this.position - 1 ? rows[this.#nextRow++] : undefined;
+  }
+
+  async #readPage(row: IndexRow | undefined, client: Requester['client']): Promise<readonly RegistryEvent[] | null> {
+    const { names } = this.#search;
+    const before = this.position;
+    this.#reads += row && names.length > 0 ? shareOfNamedRead : 1;
+    const ofRow = row && (await this.#archive.pageOf(row, names, client));
+    const page = ofRow ?? (await this.#archive.around(before - 1, client));
+    if (!page) {
+      const isAtStart = before <= this.#archive.startRevision + 1;
+      if (isAtStart) this.searchedMs = this.#archive.startMs;
+      // Otherwise a page is damaged or missing. This response ends there, and the next one continues before the gap.
+      this.position = isAtStart ? 0 : await this.#archive.startOfGap(before - 1, client);
+      return null;
+    }
+    const readRow = ofRow ? row : undefined;
+    this.position = readRow?.firstRevision ?? page[0]?.revision ?? 0;
+    this.searchedMs = readRow?.firstMs ?? page[0]?.atMs ?? this.searchedMs;
+    return page.filter(({ revision }) => revision < before);
+  }
 }
