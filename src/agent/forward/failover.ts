@@ -33,6 +33,17 @@ export interface Served extends Reply {
   readonly member: MemberConnection;
 }
 
+/** What the attempts of one request have shown so far. */
+interface Progress {
+  /** Why each member that was asked has not served the request. */
+  readonly reasons: Map<PoolMember, string>;
+  mayHaveHappened: boolean;
+  /** How often all members have been asked since `failingSinceMs`. */
+  round: number;
+  failingSinceMs: number;
+  readonly cutOffAtMs: number;
+}
+
 /** No member has served a request. */
 export class OutageError extends NoMemberError {
   /** Whether a member may have carried the request out. */
@@ -71,44 +82,65 @@ export class Failover {
   }
 
   /** @throws OutageError, even if the signal is aborted */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async send(plan: Plan): Promise<Served> {
-    const reasons = new Map<PoolMember, string>();
-    let mayHaveHappened = false;
-    let failingSinceMs = this.#facilities.monotonicMs();
-    const isEnded = () => plan.signal?.aborted || this.#closing.signal.aborted;
+    const failingSinceMs = this.#facilities.monotonicMs();
     const cutOffAtMs = failingSinceMs + (plan.cutOffMs ?? Number.POSITIVE_INFINITY);
-    // The first attempt keeps all its chances, because a single late probe must not end a long request.
-    const isHopeless = () => reasons.size > 0 && this.#facilities.monotonicMs() >= cutOffAtMs && this.#pool.isCutOff;
-    for (let round = 0; !isEnded(); round++) {
-      const asked = new Set<PoolMember>();
-      let refusal: Served | undefined;
-      for (let known = this.#pool.next(asked); known && !isEnded(); known = this.#pool.next(asked)) {
-        asked.add(known);
-        const sentAtMs = this.#facilities.monotonicMs();
-        const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
-        const outcome = await this.#attempt(known, plan, limitMs, isHopeless);
-        if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof NoResponseError));
-        if (outcome instanceof NoResponseError) {
-          reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
-          mayHaveHappened ||= outcome.wasSent;
-        } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
-        else return outcome;
-        if (mayHaveHappened && !plan.isRepeatable) throw new OutageError(reasons.values(), true);
-        if (!refusal && isHopeless()) {
-          const all = this.#pool.all.map((each) => reasons.get(each) ?? `${each.address}: ${silenceText}.`);
-          throw new OutageError(all, mayHaveHappened);
-        }
-        const nowMs = this.#facilities.monotonicMs();
-        if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) [failingSinceMs, round] = [nowMs, 0];
-      }
-      if (refusal) return refusal;
+    const progress: Progress = { reasons: new Map(), mayHaveHappened: false, round: 0, failingSinceMs, cutOffAtMs };
+    for (; !this.#isEnded(plan); progress.round++) {
+      const served = await this.#askEachMember(plan, progress);
+      if (served) return served;
       // The pause is random, so that the agents of all hosts do not return to the members at once.
-      const delayMs = jittered(backoffMs(pauseMs.first, pauseMs.longest, round), this.#facilities.random());
-      if (this.#facilities.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
+      const delayMs = jittered(backoffMs(pauseMs.first, pauseMs.longest, progress.round), this.#facilities.random());
+      if (this.#facilities.monotonicMs() + delayMs - progress.failingSinceMs >= plan.patienceMs) break;
       await sleep(this.#facilities, delayMs, plan.signal);
     }
-    throw new OutageError(reasons.values(), mayHaveHappened);
+    throw new OutageError(progress.reasons.values(), progress.mayHaveHappened);
+  }
+
+  /**
+   * Asks one member after another, each at most once.
+   * @returns the first final response, or else the last refusal, or `undefined` if no member has responded
+   * @throws OutageError if the request must not be sent again
+   */
+  async #askEachMember(plan: Plan, progress: Progress): Promise<Served | undefined> {
+    const asked = new Set<PoolMember>();
+    const isHopeless = () => this.#isHopeless(progress);
+    let refusal: Served | undefined;
+    for (let known = this.#pool.next(asked); known && !this.#isEnded(plan); known = this.#pool.next(asked)) {
+      asked.add(known);
+      const sentAtMs = this.#facilities.monotonicMs();
+      const limitMs = plan.attemptMs({ round: progress.round, isLast: asked.size >= this.#pool.count });
+      const outcome = await this.#attempt(known, plan, limitMs, isHopeless);
+      if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof NoResponseError));
+      if (outcome instanceof NoResponseError) {
+        progress.reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
+        progress.mayHaveHappened ||= outcome.wasSent;
+      } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
+      else return outcome;
+      if (progress.mayHaveHappened && !plan.isRepeatable) throw new OutageError(progress.reasons.values(), true);
+      if (!refusal && isHopeless()) throw this.#describeCutOff(progress);
+      const nowMs = this.#facilities.monotonicMs();
+      if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) {
+        progress.failingSinceMs = nowMs;
+        progress.round = 0;
+      }
+    }
+    return refusal;
+  }
+
+  #isEnded({ signal }: Plan): boolean {
+    return signal?.aborted || this.#closing.signal.aborted;
+  }
+
+  /** The first attempt keeps all its chances, because a single late probe must not end a long request. */
+  #isHopeless({ reasons, cutOffAtMs }: Progress): boolean {
+    return reasons.size > 0 && this.#facilities.monotonicMs() >= cutOffAtMs && this.#pool.isCutOff;
+  }
+
+  /** The error also names the members that were not asked, because their probes have failed. */
+  #describeCutOff({ reasons, mayHaveHappened }: Progress): OutageError {
+    const all = this.#pool.all.map((each) => reasons.get(each) ?? `${each.address}: ${silenceText}.`);
+    return new OutageError(all, mayHaveHappened);
   }
 
   async #attempt(

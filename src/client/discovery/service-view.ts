@@ -393,7 +393,6 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   }
 
   /** Keeps a watch open until the view is closed or has failed. The promise never rejects. */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #run(): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {
@@ -412,15 +411,27 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         }
       } catch (error) {
         if (signal.aborted) return;
-        this.#broken(error);
-        if (!(error instanceof RegistryError) || isWrongQuery(error)) return this.#finish('failed', error);
-        if (!error.retryable) {
-          this.#rejection = error;
-          this.#notify();
-        }
+        if (!this.#survive(error)) return;
       }
       await sleep(this.#calls.facilities, againMs, signal);
     }
+  }
+
+  /**
+   * Notes the error that has ended a watch. The view fails if a new watch would end in the same way.
+   * @returns whether the view opens a new watch
+   */
+  #survive(error: unknown): boolean {
+    this.#broken(error);
+    if (!(error instanceof RegistryError) || isWrongQuery(error)) {
+      this.#finish('failed', error);
+      return false;
+    }
+    if (!error.retryable) {
+      this.#rejection = error;
+      this.#notify();
+    }
+    return true;
   }
 
   #query(): GroupedWatchQuery {

@@ -50,7 +50,6 @@ const ttlFields = ['heartbeat_interval', 'unhealthy_after', 'remove_after'];
  * registry would not see such a mistake.
  * @throws RegistryError `validation_error` with the field
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function checkRegistration(registration: unknown): RegistrationBody {
   if (typeof registration !== 'object' || registration === null)
     throw invalidField(undefined, 'The registration must be an object.');
@@ -61,17 +60,7 @@ export function checkRegistration(registration: unknown): RegistrationBody {
     checkType(field, value);
   }
   const { interfaces = {}, ttl = {}, checks = [] } = registration as Partial<RegistrationBody>;
-  for (const [position, check] of checks.entries()) {
-    if (kindOf(check) !== 'object') {
-      throw invalidField(`checks.${position}`, `checks.${position} must be an object such as {"type": "tcp"}.`);
-    }
-    for (const [key, value] of Object.entries(check)) {
-      const [field, type] = [`checks.${position}.${key}`, typeInCheck.get(key)];
-      if (!type) throw invalidField(field, `${field} is not a known field; omit it, or check its spelling.`);
-      const isRight = type === 'integer' ? typeof value === 'number' && (value | 0) === value : kindOf(value) === type;
-      if (value !== undefined && !isRight) throw invalidField(field, `${field} must be of the type ${type}.`);
-    }
-  }
+  for (const [position, check] of checks.entries()) checkHealthCheck(`checks.${position}`, check);
   for (const [type, address] of Object.entries(interfaces)) {
     if (typeof address !== 'string') throw invalidField(`interfaces.${type}`, `interfaces.${type} must be a string.`);
   }
@@ -81,6 +70,17 @@ export function checkRegistration(registration: unknown): RegistrationBody {
     if (typeof seconds !== 'number') throw invalidField(`ttl.${key}`, `ttl.${key} must be a number of seconds.`);
   }
   return registration as RegistrationBody;
+}
+
+/** @param path the place of the check in the registration, such as `checks.0` */
+function checkHealthCheck(path: string, check: object): void {
+  if (kindOf(check) !== 'object') throw invalidField(path, `${path} must be an object such as {"type": "tcp"}.`);
+  for (const [key, value] of Object.entries(check)) {
+    const [field, type] = [`${path}.${key}`, typeInCheck.get(key)];
+    if (!type) throw invalidField(field, `${field} is not a known field; omit it, or check its spelling.`);
+    const isRight = type === 'integer' ? typeof value === 'number' && (value | 0) === value : kindOf(value) === type;
+    if (value !== undefined && !isRight) throw invalidField(field, `${field} must be of the type ${type}.`);
+  }
 }
 
 function checkType(field: string, value: unknown): void {

@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../shared/model/records.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { CopyAgeReports } from './regions/copy-age-reports.ts';
 import type { Watch } from './watch.ts';

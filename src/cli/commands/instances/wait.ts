@@ -1,8 +1,10 @@
+import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
 import { ServiceView } from '../../../client/discovery/service-view.ts';
 import { minResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../shared/model/queries/query-parameters.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';
@@ -13,8 +15,6 @@ import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable } from '../../terminal/output.ts';
 import { type Exclusions, exclusionsOf, unknownRegionOf } from './excluded-instances.ts';
-import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
-import type { InstanceFilter } from '../../../shared/model/service.ts';
 
 /** `wait` has no filters for the status and the id: it waits for any instances that are up. */
 const propertyFilters = instanceFilters.filter((filter) => filter !== 'status' && filter !== 'instance_id');
