@@ -1,0 +1,86 @@
+import type { Command, CommandResult } from '../../../../src/shared/replicated/machine.ts';
+import { decodeCommand } from '../../../../src/state/registry/commands.ts';
+import { levelOf } from '../../../../src/state/registry/levels.ts';
+import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
+import { RandomLog } from '../../../state/registry/random-commands.ts';
+import { HostCommands } from './host-commands.ts';
+import type { TwinMachines } from './twin-machines.ts';
+
+/** Plays the life of a cluster on two state machines: random commands, repeated requests, restarts and restores. */
+export class RandomCluster {
+  /** The types of the applied commands and of their results, and the codes of the refusals. */
+  readonly seen = new Set<string>();
+  readonly #twins: TwinMachines;
+  readonly #random: SeededRandom;
+  readonly #general: RandomLog;
+  readonly #hosts: HostCommands;
+  #wallMs = 1_700_000_000_000;
+  #leaseMs = 0;
+  #requests = 0;
+
+  constructor(twins: TwinMachines, seed: number, featureLevel: number) {
+    this.#twins = twins;
+    this.#random = new SeededRandom(seed);
+    this.#general = new RandomLog(seed);
+    this.#hosts = new HostCommands(this.#random);
+    this.#apply({ type: 'open-term', term: 1, coldStart: false, featureLevel });
+  }
+
+  raiseLevel(featureLevel: number): void {
+    const opening = { type: 'open-term', term: this.#twins.state.position.term + 1, coldStart: false } as const;
+    this.#apply({ ...(this.#random.boolean() ? opening : { type: 'raise-level' }), featureLevel });
+    this.#twins.compareSnapshots();
+  }
+
+  /** Applies random commands at the current feature level. */
+  run(commands: number): void {
+    for (let count = 1; count <= commands; count++) {
+      const command = this.#chooseCommand();
+      const requestId = `request-${this.#requests++}`;
+      const result = this.#apply(command, requestId);
+      if (this.#random.integer(result.type === 'refused' ? 4 : 20) === 0) this.#apply(command, requestId);
+      if (count % 100 === 0) this.#twins.restartFromSnapshot();
+      else if (count % 20 === 0) this.#twins.compareSnapshots();
+    }
+  }
+
+  /** Takes a backup, runs some commands that the backup lacks, and restores it. */
+  restoreBackup(): void {
+    const backup = this.#twins.compareSnapshots();
+    this.run(20);
+    this.#twins.restoreBackup(backup, this.#wallMs);
+    this.#apply({ type: 'open-term', term: 1, coldStart: true });
+  }
+
+  /** No member proposes a command above the cluster's level. A few pass here, because the state machine has rules for them. */
+  #chooseCommand(): Command {
+    const { state } = this.#twins;
+    for (;;) {
+      const command = this.#random.integer(5) < 2 ? this.#chooseGeneralCommand() : this.#hosts.next(state);
+      if (levelOf(command) <= state.position.featureLevel || this.#random.integer(10) === 0) return command;
+    }
+  }
+
+  /** `RandomLog` counts its own terms and raises the level by itself, so its commands are adapted to this cluster. */
+  #chooseGeneralCommand(): Command {
+    const { state } = this.#twins;
+    const { term, featureLevel } = state.position;
+    const { command } = decodeCommand(this.#general.next(state));
+    if (command.type === 'raise-level') return { ...command, featureLevel: featureLevel - this.#random.integer(2) };
+    if (command.type === 'open-term') return { ...command, term: term + 1 };
+    if (command.type === 'expire') return { ...command, term: this.#random.integer(10) === 0 ? term - 1 : term };
+    return command;
+  }
+
+  #apply(command: Command, requestId = ''): CommandResult {
+    const passedMs = this.#random.integer(this.#random.integer(25) === 0 ? 30_000 : 500);
+    this.#leaseMs += passedMs;
+    // The wall clock sometimes goes back.
+    this.#wallMs += passedMs - 50;
+    const result = this.#twins.apply(requestId, command, { wallMs: this.#wallMs, leaseMs: this.#leaseMs });
+    if (command.type === 'open-source' && result.type === 'source-opened' && result.leaseId)
+      this.#hosts.sourceLeases.set(command.name, result.leaseId);
+    this.seen.add(command.type).add(result.type === 'refused' ? result.code : result.type);
+    return result;
+  }
+}
