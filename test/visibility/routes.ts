@@ -181,6 +181,10 @@ function consulBodyOf(path: string, { life, node, random }: Topic): unknown {
     '/agent/check/register': { ...check, ServiceID: life.id },
     '/agent/check/update/*': { Status: 'passing' },
     '/agent/hosted': { node: host, service: { ...Service, Name: 'web' }, checks: [] },
+    '/agent/hosted/results': {
+      node: host,
+      instances: [{ name: life.name, id: life.id, lease_id: 1, results: [] }],
+    },
     '/catalog/register': { Node, Address: '10.9.0.2', Service: { ...Service, Service: 'web' } },
     '/catalog/deregister': { Node, ...(random.chance(0.5) && { ServiceID: life.id }) },
     '/txn': [{ KV: { Verb: 'get', Key: 'a' } }],

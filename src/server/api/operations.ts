@@ -8,6 +8,7 @@ import type { WhyQuery } from '../../shared/model/causes/explanation.ts';
 import type { CompatService, ListingScope, ListingView } from '../../shared/model/consul/compat-service.ts';
 import type { ServiceLookup } from '../../shared/model/gateway.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
+import type { Confirmation } from '../../shared/model/nodes/confirmations.ts';
 import type { HostedInstance, HostedResult } from '../../shared/model/nodes/hosted.ts';
 import type { SearchQuery } from '../../shared/model/overview.ts';
 import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
@@ -49,6 +50,7 @@ import type { CallLane } from './admission/budget.ts';
 import type { Invitation } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
+import { confirmHosted } from './nodes/confirm-hosted.ts';
 import { caOfInvitation, enrolNode, inviteNodes, listNodeInvitations, removeNode } from './nodes/enrolment-calls.ts';
 import { ofMember, onlyMembers, type Permissions, type Services } from './operation-context.ts';
 import { ConsulAgent } from './operations/consul-agent.ts';
@@ -229,6 +231,9 @@ export const operations = {
         ),
   ),
   registerHosted: ofAgent<{ hosted: HostedInstance }, HostedResult>((agent, { hosted }) => agent.host(hosted)),
+  confirmHosted: write((services, confirmation: Confirmation, options, caller) =>
+    confirmHosted(requireCompat(services), confirmation, options, caller),
+  ),
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
   deregisterConsulNode: write((services, { agent, serviceId, checkId, mustBeDead }: NodeRemoval, options, caller) =>
     mustBeDead

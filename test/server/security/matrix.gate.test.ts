@@ -146,8 +146,8 @@ const ofConsul = consulRoutes({
 
 test.each(ofConsul)("Consul's $method $path needs a token", async ({ method, path }) => {
   const { status, body } = await member.ask(null, method, `/v1${path.replace(/\*|\{name\}/, 'billing')}`);
-  // Only host agents call that route, so its errors have Manifest's own form.
-  if (`/v1${path}` === hostedPath) expect([status, body.error]).toEqual([401, 'unauthorized']);
+  // Only host agents call these routes, so their errors have Manifest's own form.
+  if (`/v1${path}`.startsWith(hostedPath)) expect([status, body.error]).toEqual([401, 'unauthorized']);
   else expect([status, body]).toEqual([403, expect.stringMatching(/^Permission denied/)]);
 });
 

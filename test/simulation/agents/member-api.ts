@@ -2,13 +2,15 @@ import type { Member } from '../../../src/member/member.ts';
 import type { Call } from '../../../src/server/api/call.ts';
 import { respond } from '../../../src/server/api/dns/responder.ts';
 import { statusOf } from '../../../src/server/api/error-table.ts';
+import { confirmHosted } from '../../../src/server/api/nodes/confirm-hosted.ts';
 import type { Permissions, Services } from '../../../src/server/api/operation-context.ts';
 import { ConsulAgent } from '../../../src/server/api/operations/consul-agent.ts';
 import { dnsQueryPath } from '../../../src/shared/listeners/agent-protocol.ts';
 import { encodeResponse, type Query, readQuery } from '../../../src/shared/listeners/dns-packets.ts';
 import type { ListingScope, ListingView } from '../../../src/shared/model/consul/compat-service.ts';
+import { confirmationPath } from '../../../src/shared/model/nodes/confirmations.ts';
 import { hostedParameter, hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
-import { parseHostedInstance } from '../../../src/shared/model/nodes/hosted-request.ts';
+import { parseConfirmation, parseHostedInstance } from '../../../src/shared/model/nodes/hosted-request.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 
@@ -52,6 +54,8 @@ function resultOf(member: Member, method: string, target: string, body: unknown)
     const hosted = parseHostedInstance(body);
     return agentOf(hosted.node.name).host(hosted);
   }
+  if (target === confirmationPath)
+    return confirmHosted(registry.compat, parseConfirmation(body), {}, anybody as Permissions);
   const { pathname, searchParams } = new URL(target, 'http://member');
   const [name, id = ''] = pathname.split('/').slice(-2).map(decodeURIComponent);
   if (pathname === dnsQueryPath) return resolveAt(member, Buffer.from(searchParams.get('dns') ?? '', 'base64url'));

@@ -13,7 +13,7 @@ import { parseCatalogRegistration, parseCatalogRemoval } from '../../../shared/c
 import { parseCheck, parseCheckUpdate, parseService } from '../../../shared/consul/definitions.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import type { ListingScope } from '../../../shared/model/consul/compat-service.ts';
-import { parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
+import { parseConfirmation, parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
 import type { MemberStatus } from '../../../shared/model/service.ts';
 import type { CheckResult } from '../../../shared/replicated/checks/checks.ts';
 import { consulKey, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
@@ -267,7 +267,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       service: parseService(request.body, agent, request.call.source.address),
       keepsChecks: !flagOf(request, 'replace-existing-checks'),
     })),
-    hostedRoute(options),
+    ...hostedRoutes(options),
     write('service/deregister/*', operations.deregisterConsulService, (request) => ({
       id: restOfPath(request, 'service ID'),
     })),
@@ -315,10 +315,10 @@ function requireDatacenter(request: RestRequest, inBody: string, { datacenter }:
   );
 }
 
-/** Consul has no such route. Only host agents call it, so its errors have Manifest's own form. */
-function hostedRoute({ consulIds }: CompatOptions): ServedRoute {
-  const { registerHosted } = operations;
-  const { sendError: _ofConsul, ...served } = route('PUT', '/agent/hosted', registerHosted, async (request, reply) => {
+/** Consul has no such routes. Only host agents call them, so their errors have Manifest's own form. */
+function hostedRoutes({ consulIds }: CompatOptions): ServedRoute[] {
+  const { registerHosted, confirmHosted } = operations;
+  const register = route('PUT', '/agent/hosted', registerHosted, async (request, reply) => {
     const hosted = parseHostedInstance(request.body);
     // Such a cluster ignores an address in `?agent`, so the agent would take the services of all machines for its own.
     if (consulIds === 'cluster' && isIP(hosted.node.name) !== 0) {
@@ -328,7 +328,10 @@ function hostedRoute({ consulIds }: CompatOptions): ServedRoute {
     }
     sendJson(reply, await request.call.run(registerHosted, { agent: hosted.node.name, hosted }));
   });
-  return served;
+  const confirm = route('PUT', '/agent/hosted/results', confirmHosted, async (request, reply) =>
+    sendJson(reply, await request.call.run(confirmHosted, parseConfirmation(request.body))),
+  );
+  return [register, confirm].map(({ sendError: _ofConsul, ...served }) => served);
 }
 
 function clusterRoutes(options: CompatOptions): ServedRoute[] {

@@ -6,10 +6,10 @@ import { toDefinition, toRegistration } from '../../../shared/consul/mapping.ts'
 import { nodeView } from '../../../shared/consul/node-view.ts';
 import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
-import { asOutput } from '../../../shared/model/checks/probe-results.ts';
 import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
 import { environmentRefusalError, outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../shared/model/nodes/hosted.ts';
+import { isStored } from '../../../shared/model/nodes/hosted-results.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { ownedBySource } from '../../../shared/model/sources/source-errors.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
@@ -131,9 +131,7 @@ export class ConsulAgent {
     const { name, id } = instance.registration;
     const { checks, maintenance } = hosted;
     const [ofAgent, ...states] = instance.checks ?? [];
-    const changed = checks.filter(
-      ({ status, output }, at) => states[at]?.status !== status || states[at].output !== asOutput(output),
-    );
+    const changed = checks.filter((check, at) => !isStored(check, states[at]));
     const write = (results: readonly HostedCheck[]) =>
       Promise.all(
         results.map(({ id: check, status, output }) =>

@@ -7,6 +7,7 @@ import type { Instance } from '../../replicated/machine.ts';
 import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
 import type { Environment, Registration, RegistrationBody, Ttl } from '../../replicated/records.ts';
 import type { SourceRecord } from '../../replicated/sources/sources.ts';
+import type { UnchangedInstance } from '../nodes/confirmations.ts';
 import type { ServedOptions } from '../service.ts';
 import type { Following, Subscriber } from '../xds/following.ts';
 
@@ -90,6 +91,17 @@ export interface CompatService {
   /** Refuses an invalid registration or a forbidden target of a check as `register` does, but writes nothing. */
   validate(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
   registerHosted(registration: HostedRegistration, options: ServedOptions): Promise<void>;
+  /**
+   * Writes the results that the members lack for instances of a host agent. It uses this member's own state, so call it
+   * after `find`.
+   * @param node the name of the agent's node, in lower case
+   * @returns the instances that the members now have with these leases, results and maintenances
+   */
+  confirmHosted(
+    node: string,
+    instances: readonly UnchangedInstance[],
+    options: ServedOptions,
+  ): Promise<readonly UnchangedInstance[]>;
   /** Whether this member's own state has the node of a host agent with this name. */
   hasNode(name: string): boolean;
   /** Returns the native name for a new instance of a service of Consul. It uses this member's own state, so call it after `find`. */

@@ -1,4 +1,4 @@
-/** Validates the body of `PUT /v1/agent/hosted`. */
+/** Validates the bodies of `PUT /v1/agent/hosted` and `PUT /v1/agent/hosted/results`. */
 
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
@@ -8,6 +8,7 @@ import { hostedCheckKinds, maxHostedChecks } from '../../replicated/nodes/hosted
 import { agentCheckId, nodeNames } from '../../replicated/nodes/nodes.ts';
 import { checkJson } from '../../replicated/validation/json-values.ts';
 import { safeParse } from '../../replicated/validation/safe-parse.ts';
+import { type Confirmation, maxConfirmedInstances } from './confirmations.ts';
 import type { HostedInstance } from './hosted.ts';
 import { maxNodeMetaBytes } from './node-records.ts';
 import { maxCauseCharacters, maxRefusedServices } from './refused-services.ts';
@@ -86,6 +87,29 @@ const hostedInstance = z.object(
   { error: 'must be a JSON object' },
 );
 
+const unchangedInstance = z.object(
+  {
+    name: text,
+    id: text,
+    lease_id: z.number({ error: 'must be a number' }),
+    in_maintenance: z.boolean({ error: 'must be true or false' }).optional(),
+    results: z.array(check.pick({ status: true, output: true }), { error: 'must be an array' }),
+  },
+  { error: 'must be an object' },
+);
+
+const confirmation = z.object(
+  {
+    node: z.object(
+      { name: node.shape.name, address: node.shape.address },
+      { error: 'must be an object with name and address' },
+    ),
+    claim: hostedInstance.shape.claim,
+    instances: z.array(unchangedInstance, { error: 'must be an array' }),
+  },
+  { error: 'must be a JSON object' },
+);
+
 /** @throws RegistryError `validation_error` with the field */
 export function parseHostedInstance(body: unknown): HostedInstance {
   checkJson(body);
@@ -99,7 +123,28 @@ export function parseHostedInstance(body: unknown): HostedInstance {
     const message = `refused can have at most ${maxRefusedServices} entries.`;
     throw invalidField('refused', message);
   }
-  const { data, error } = safeParse(hostedInstance, body);
+  return parseWith(hostedInstance, body);
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseConfirmation(body: unknown): Confirmation {
+  checkJson(body);
+  const { instances } = Object(body);
+  const entries: unknown[] = Array.isArray(instances) ? instances : [];
+  if (entries.length > maxConfirmedInstances) {
+    const message = `instances has ${entries.length} entries. The limit is ${maxConfirmedInstances}. Send several requests.`;
+    throw invalidField('instances', message);
+  }
+  const tooLong = entries.findIndex((entry) => Object(entry).results?.length > maxHostedChecks);
+  if (tooLong >= 0) {
+    const field = `instances.${tooLong}.results`;
+    throw invalidField(field, `${field} can have at most ${maxHostedChecks} entries, one for each check.`);
+  }
+  return parseWith(confirmation, body);
+}
+
+function parseWith<T>(schema: z.ZodType<T>, body: unknown): T {
+  const { data, error } = safeParse(schema, body);
   if (!error) return data;
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.').slice(0, 200) || undefined;

@@ -112,8 +112,8 @@ describe("Consul's API", () => {
   })
     .map(({ endpoint }) => endpoint)
     .filter(({ operation }) => operation.right === 'write')
-    // test/server/api/consul/nodes.gate.test.ts covers the write of a host agent, which changes only that agent's instances.
-    .filter(({ path }) => path !== '/agent/hosted')
+    // `nodes.gate.test.ts` and `confirmations.gate.test.ts` in test/server/api/consul cover the writes of a host agent.
+    .filter(({ path }) => !path.startsWith('/agent/hosted'))
     // `force-leave` needs a dead node, and then removes it with the operation of `catalog/deregister`.
     .filter(({ path }) => !path.startsWith('/agent/force-leave'))
     // A path that ends with a name has a twin without the name, which only returns 400.

@@ -84,6 +84,7 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
       { consul: hosting(name, null, { maintenance: 'work' }) },
       { consul: hosting(name, { ...service, Name: name }) },
     ],
+    confirmHosted: [put('/agent/hosted/results', { node: { name, address: '127.0.0.1' }, instances: [] })],
     deregisterConsulService: atAgent('service/deregister/hosted'),
     deregisterConsulNode: [
       put('/catalog/deregister', { Node: name }),
