@@ -1,3 +1,5 @@
+/** Words the errors for the refusals that concern environments. The state machine returns them without a text. */
+
 import type { Crossing } from '../replicated/access/environments.ts';
 import { isPreview } from '../replicated/environment-names.ts';
 import { type EnvironmentRefusal, maxFurtherEnvironments } from '../replicated/environment-refusals.ts';

@@ -1,4 +1,6 @@
-/** This file defines the records that clients see. Their fields are the same in REST, in gRPC and in the manual. */
+/**
+ * The results and the events of watches that clients get. Their fields are the same in REST, in gRPC and in the manual.
+ */
 
 import type { ClusterEvent } from '../replicated/causes/cluster-events.ts';
 import type { ConsulService } from '../replicated/consul/compat.ts';

@@ -212,7 +212,7 @@ export interface InstancePage {
 
 /**
  * The registry as its APIs see it. A member implements this interface on its own state, and the TypeScript client
- * implements it over gRPC. Inputs are untrusted: the implementation validates them with `validation.ts`. Every failure
+ * implements it over gRPC. Inputs are untrusted: the implementation validates them (see `validation/`). Every failure
  * is a `RegistryError`.
  */
 export interface RegistryService {

@@ -1,6 +1,7 @@
 /**
- * The one table that says which instances get traffic through which interface. The interfaces, `test/server/api/traffic.gate.test.ts` and
- * `docs/failures.md` all follow it. A new interface adds a column to `TrafficRow`, and the compiler then asks for the rest.
+ * The one table that says which instances get traffic through which interface. The interfaces, the manual and
+ * `test/server/api/traffic.gate.test.ts` all follow it. A new interface adds a column to `TrafficRow`, and the compiler
+ * then asks for the rest. `replicated/conditions.ts` finds the states of an instance, which are the rows.
  */
 
 import type { CheckStatus } from '../replicated/checks/checks.ts';

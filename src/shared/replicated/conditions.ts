@@ -1,6 +1,6 @@
 /**
- * The one table that says which instances get traffic through which interface. The interfaces, `test/server/api/traffic.gate.test.ts` and
- * `docs/failures.md` all follow it. A new interface adds a column to `TrafficRow`, and the compiler then asks for the rest.
+ * Classifies an instance by its health and its drain, and says whether it serves and counts towards a minimum. The
+ * state machine refuses drains by these rules. `model/traffic.ts` says what each interface does with each state.
  */
 
 import type { CheckState } from './checks/checks.ts';
@@ -33,7 +33,6 @@ export interface Standing {
   readonly hasFailed: boolean;
 }
 
-/** These columns of the table belong to no interface. */
 const standings: Readonly<Record<TrafficState, Standing>> = {
   up: { serves: true, countsTowardsMinimum: true, hasFailed: false },
   warning: { serves: true, countsTowardsMinimum: false, hasFailed: false },
@@ -55,7 +54,7 @@ export function conditionOfAny(instance: InstanceHeader | InstanceRecord): Condi
   return 'registration' in instance ? conditionOf(instance) : conditionOfRecord(instance);
 }
 
-/** The rows of the table that apply to one instance. */
+/** The states that apply to one instance. */
 export interface Condition {
   readonly health: HealthState;
   readonly drain: DrainState | null;

@@ -1,3 +1,5 @@
+/** The interface through which the APIs read the audit, and its records. */
+
 import { type AuditNote, type AuditReport, keyFields } from '../../replicated/access/audit.ts';
 
 export interface AuditEntry extends AuditNote {

@@ -1,4 +1,4 @@
-/** Says what a limited reader may see (docs/access.md). A limited reader is a token or a JWT with `read_services`. */
+/** Applies the limit of a limited reader to its requests. `replicated/access/read-limits.ts` says what it may see. */
 
 import { covers, type ReadLimit } from '../../replicated/access/read-limits.ts';
 import { RegistryError } from '../../replicated/errors.ts';

@@ -1,4 +1,4 @@
-/** Says which node an instance belongs to, and how a caller can be limited to a node (docs/access.md). */
+/** Words the errors for a caller that acts outside the node to which it is limited (docs/access.md). */
 
 import { crossingTo, type NodeCrossing, type NodeLimit } from '../../replicated/access/node-limits.ts';
 import { RegistryError } from '../../replicated/errors.ts';

@@ -1,4 +1,4 @@
-/** This file has the types for the invitations with which hosts get the tokens of their nodes (docs/security.md). */
+/** The interface through which the APIs create and use the invitations of nodes (docs/security.md). */
 
 import type { Enrolment, NodeOffer, StoredNodeInvitation } from '../../replicated/access/node-invitations.ts';
 import type { Rights } from '../../replicated/access/tokens.ts';

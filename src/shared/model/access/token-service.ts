@@ -1,4 +1,4 @@
-/** This file has the types for access tokens and their rights (docs/access.md). */
+/** The interface through which the APIs manage access tokens, and the texts that describe rights (docs/access.md). */
 
 import type { ReadGrant } from '../../replicated/access/read-limits.ts';
 import {

@@ -1,3 +1,5 @@
+/** Classifies the registry's own events for the reports. */
+
 import { type ClusterEvent, type ClusterEventType, latestSilenceIn } from '../../replicated/causes/cluster-events.ts';
 
 /** Returns whether an event can change a verdict, although it takes no revision. */

@@ -1,3 +1,5 @@
+/** What a probe returns, and how its output is stored and recognised. */
+
 import {
   type CheckResult,
   type CheckType,

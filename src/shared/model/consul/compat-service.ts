@@ -1,3 +1,5 @@
+/** The interface through which Consul's API and DNS reach the registry. */
+
 import type { Eventually } from '../../base/eventually.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { Check } from '../../replicated/checks/checks.ts';

@@ -1,4 +1,4 @@
-/** This file has the types of Consul's keys, which hold configuration and coordinate programs (docs/consul.md). */
+/** The interface through which the APIs read and write Consul's keys (docs/consul.md). */
 
 import type { FailureCause, KeyEntry, KeyOperation, KeysQuery } from '../../replicated/keys/keys.ts';
 import type { ServedOptions } from '../service.ts';

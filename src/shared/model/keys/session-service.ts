@@ -1,4 +1,4 @@
-/** This file has the types of Consul's sessions, which hold locks on keys (docs/consul.md). */
+/** The interface through which the APIs manage Consul's sessions (docs/consul.md). */
 
 import type { Session, SessionRequest } from '../../replicated/keys/sessions.ts';
 import type { ServedOptions } from '../service.ts';

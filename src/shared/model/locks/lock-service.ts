@@ -1,4 +1,4 @@
-/** This file has the types of Manifest's own locks (docs/locks.md). Their fields are the same in REST and gRPC. */
+/** The interface through which the APIs reach Manifest's own locks (docs/locks.md). */
 
 import type { ClaimRecord, LockKey, LockRecord, LocksQuery } from '../../replicated/locks/locks.ts';
 import type { ReadResponse, ServedOptions } from '../service.ts';

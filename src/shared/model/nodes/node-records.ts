@@ -1,8 +1,4 @@
-/**
- * A node is a machine with a host agent. It needs no record of its own: the agent registers itself as an instance of
- * `agentService`, and every instance that it registers has the node's name in its metadata. An external node has no
- * agent, and is stored in the same way (`external-nodes.ts`).
- */
+/** Converts between a node and the metadata that stores it. `replicated/nodes/nodes.ts` says what a node is. */
 
 import { agentCheckId, agentService, isSilence, nodeKey, nodeNameOf } from '../../replicated/nodes/nodes.ts';
 import type { InstanceRecord, Metadata, Status } from '../../replicated/records.ts';

@@ -1,4 +1,4 @@
-/** Converts the instances that a holder sends into the registrations that the log stores, and validates those. */
+/** Converts the instances that a holder sends into the registrations that the log stores. */
 
 import { defaultWeight, maxWeight } from '../../replicated/maintenance.ts';
 import type { Registration, SourceReport, Ttl } from '../../replicated/records.ts';

@@ -1,7 +1,4 @@
-/**
- * This file has the types of sources (docs/sources.md). A source is a named set of instances that another system owns,
- * with one lease for all of them. The fields are the same in REST and gRPC.
- */
+/** The interface through which the APIs manage sources (docs/sources.md). */
 
 import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
 import type { SourceChange, SourceInstance, SourceRecord, SourceTimes } from '../../replicated/sources/sources.ts';

@@ -1,3 +1,5 @@
+/** Parses the requests in which clients register, update, renew and deregister instances. */
+
 import { mergePatch } from '../../base/merge-patch.ts';
 import { asSparse, objectOf } from '../../base/sparse-objects.ts';
 import { completeChecks } from '../../replicated/checks/check-schemas.ts';

@@ -1,3 +1,5 @@
+/** The notes that enter the replicated audit, and the rule by which equal notes share an entry. */
+
 /** What happened to an admin operation. `refused` means that the caller lacked a valid token or the right. */
 export const auditResults = ['done', 'failed', 'refused'] as const;
 export type AuditResult = (typeof auditResults)[number];

@@ -1,4 +1,4 @@
-/** This file has the types for access tokens and their rights (docs/access.md). */
+/** The stored form of access tokens and their rights (docs/access.md). */
 
 /** The rights of a token. Every token may read all services, unless it has `read_services`. */
 export interface Rights {

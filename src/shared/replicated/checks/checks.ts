@@ -1,3 +1,5 @@
+/** The types and limits of health checks, and the rule that derives a status from their results (docs/checks.md). */
+
 import type { Status } from '../records.ts';
 
 /** A check of the type `ttl` is not probed. It passes while heartbeats arrive. */

@@ -1,3 +1,5 @@
+/** Says what an instance stores for Consul's API, and under which keys the catalog finds it. */
+
 import type { CheckResult, CheckStatus } from '../checks/checks.ts';
 import type { HostedCheckKind } from '../nodes/hosted-checks.ts';
 import type { InstanceKey } from '../queries/catalog-queries.ts';

@@ -1,4 +1,4 @@
-/** Converts what a host agent sends into the registration that the members store. */
+/** Derives the stored id of a node's own instance from the name of the node. */
 
 import { createHash } from 'node:crypto';
 import { agentService } from '../nodes/nodes.ts';

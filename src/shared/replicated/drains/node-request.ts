@@ -1,3 +1,5 @@
+/** The request that drains all instances of a node together, and its validation. */
+
 import { z } from 'zod';
 import { nodeNames } from '../nodes/nodes.ts';
 import type { DrainGuard } from '../records.ts';

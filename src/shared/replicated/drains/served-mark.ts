@@ -1,10 +1,4 @@
-/**
- * After a crash, another service can get the same address. So `serve` marks its registration with the service and the
- * environment, a caller by name copies that mark into a header, and `serve` refuses a request with another mark.
- *
- * A request without the header is never refused, so a process keeps the calls of its other registrations. The caller
- * copies the mark and does not derive it, so an operator's change of the instance's environment refuses no call.
- */
+/** Reads the mark that `serve` puts on its registration. `model/served-as.ts` explains the protocol. */
 
 import type { Metadata } from '../records.ts';
 

@@ -1,4 +1,4 @@
-/** The types of `PUT /v1/agent/hosted`, with which a host agent says how one of its instances should be. */
+/** What the members store of the checks and the claim of a host agent. `model/nodes/hosted.ts` has its request. */
 
 /** The limit for the checks of one service together with the checks of its node. */
 export const maxHostedChecks = 31;

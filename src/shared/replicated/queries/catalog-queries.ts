@@ -1,3 +1,5 @@
+/** The filters that the catalog of instances takes, and the summaries of services that it returns. */
+
 import type { QueryableStatus, Status } from '../records.ts';
 
 /** A value with which a filter compares a metadata field. Numbers, booleans and `null` are compared as text. */

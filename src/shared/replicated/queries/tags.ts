@@ -1,11 +1,4 @@
-/**
- * Decides which instances a name or a query means (docs/environments.md). The interfaces only translate their requests into
- * a selector. `test/server/api/selector/` sends the same selectors through all of them.
- *
- * Anybody who registers an instance chooses its tags, but a token limits its environment. So a tag must never stand in for
- * the environment of an instance that has one. The exception is the name of a further environment, such as `staging-eu`,
- * which is an ordinary tag on the instances outside the further environments.
- */
+/** Says when a tag or an environment matches a filter of the catalog. `model/selector/selector.ts` has the reasons. */
 
 import { environmentSpelled, isFurther, longName } from '../environment-names.ts';
 import type { MetadataHeader } from '../instance-header.ts';

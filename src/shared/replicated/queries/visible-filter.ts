@@ -1,8 +1,4 @@
-/**
- * Each lookup has a visibility: a fixed test on the service and the environment of an instance. It hides the further
- * environments that the lookup does not name (docs/environments.md), and whatever a limited reader may not see
- * (docs/access.md). A member derives it from the request and its token.
- */
+/** Tests whether a lookup's visibility shows an instance. `model/visibility.ts` explains and derives visibilities. */
 
 import { type ReadLimit, seesOwn, seesShared } from '../access/read-limits.ts';
 import { allEnvironments, isStandard, matchesEnvironment } from '../environment-names.ts';

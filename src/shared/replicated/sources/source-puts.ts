@@ -1,4 +1,4 @@
-/** Converts the instances that a holder sends into the registrations that the log stores, and validates those. */
+/** Validates the registrations of a source that may enter the log. */
 
 import { invalidField, RegistryError } from '../errors.ts';
 import { defaultWeight, healthOrder, maxWeight, shownOf } from '../maintenance.ts';

@@ -1,3 +1,8 @@
+/**
+ * Validates the registrations, drains and heartbeats that may enter the log. `model/validation/instance-requests.ts`
+ * parses the requests of clients with these rules.
+ */
+
 import type { z } from 'zod';
 import { completeChecks, hostedChecks, storedParts } from '../checks/check-schemas.ts';
 import { isProbed } from '../checks/checks.ts';
