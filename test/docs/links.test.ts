@@ -104,9 +104,9 @@ describe('the manual at a member', () => {
   });
 
   test('shows a merged page under its former address, with its anchors and a link to its section', async () => {
-    expect(await isBroken(`${url}/docs/keys.md#lock-a-key`)).toBe(false);
-    const page = await (await fetch(`${url}/manual/keys.html`)).text();
-    expect(page).toMatch(/<main>\s*<p>[^<]+<a href="#keys">Keys<\/a>/);
+    expect(await isBroken(`${url}/docs/audit.md#retention`)).toBe(false);
+    const page = await (await fetch(`${url}/manual/audit.html`)).text();
+    expect(page).toMatch(/<main>\s*<p>[^<]+<a href="#audit">Audit<\/a>/);
   });
 
   test('lets the search find the help of a subcommand, and the internals', () => {
