@@ -1,3 +1,4 @@
+import { listPhrases, type Phrase, phrase, typed } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
@@ -34,6 +35,12 @@ export function listOf(names: readonly string[]): string {
 
 export function labelOf({ registration }: Instance): string {
   return instanceLabel(registration);
+}
+
+/** Returns "instance a" or "instances a and b", with names that the web UI can link. */
+export function nameInstances(labels: readonly string[]): Phrase {
+  const names = labels.slice(0, maxNames).map((label) => typed('instance', label));
+  return phrase`${labels.length > 1 ? 'instances' : 'instance'} ${listPhrases(names, { total: labels.length })}`;
 }
 
 export function subjectOf(labels: readonly string[]): string {

@@ -1,6 +1,7 @@
 /** Puts into words what the history adds to the current facts: when an outage was, and which suspects it has. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
+import { phrase } from '../../../shared/base/text/phrases.ts';
 import { verdictStates } from '../../../shared/model/verdict.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
@@ -50,7 +51,7 @@ export function reasonOf(story: Story): string {
   const { outage, own } = story;
   const key = reasonKeyOf(outage.loss, story);
   const same = outage.losses.filter((each) => reasonKeyOf(each, story) === key);
-  return same.length > 1 && !own.refusal ? clauseOfAll(story, outage.loss, same) : own.clause;
+  return same.length > 1 && !own.refusal ? phrase`${clauseOfAll(story, outage.loss, same)}`.text : own.clause;
 }
 
 /** Returns what was recorded about the outage beside its first reason. @param isPast whether it covers all lost instances */
