@@ -2,8 +2,8 @@
 
 import { defaultMassRestartInstances } from '../../src/projections/history/history.ts';
 import { maxFurtherEnvironments } from '../../src/shared/replicated/environment-refusals.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { maxSessionTextCharacters } from '../../src/shared/replicated/keys/sessions.ts';
-import { latestLevel } from '../../src/state/registry/levels.ts';
 import { LostLocks, maxLostLockBytes } from '../../src/state/registry/locks/lost-locks.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';

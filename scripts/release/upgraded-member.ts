@@ -1,7 +1,7 @@
 /** Writes one log that begins with release 0.5.0, continues with 0.6.0, and ends with this build. */
 
 import { writeReason } from '../../src/shared/replicated/causes/recorded-reasons.ts';
-import { latestLevel } from '../../src/state/registry/levels.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { buildRelease, commitOfLevelThirteen, commitOfLevelTwelve } from '../../test/harness/released-programs.ts';
 import { registration } from '../../test/harness/rest.ts';

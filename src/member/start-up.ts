@@ -9,7 +9,6 @@ import type { Random } from '../shared/base/clock.ts';
 import type { ReportGuard } from '../shared/base/report-guard.ts';
 import { Scheduler } from '../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../shared/base/slices.ts';
-import { rostersLevel } from '../state/registry/levels.ts';
 import type { MemberFacilities } from './context/facilities.ts';
 import type { MemberSettings } from './context/settings.ts';
 import { readSnapshot } from './log/snapshot-keeper.ts';
@@ -54,8 +53,7 @@ export async function recallHistory(
   const sinceMs = state.position.wallMs - 2 * lapseMs;
   const recall = (mayHaveReaders: boolean) =>
     history.recall(sinceMs, { mayHaveReaders }).catch((error) => guard.caught('history', error));
-  if (state.position.featureLevel >= rostersLevel && state.catalog.size > history.limits.historyEvents)
-    return () => recall(true);
+  if (state.position.has.storedRosters && state.catalog.size > history.limits.historyEvents) return () => recall(true);
   await recall(false);
   const { recent } = history;
   const events = () => recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent);

@@ -6,9 +6,9 @@ import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/shared/base/runtime/system-facilities.ts';
 import type { Explanation, WhyQuery } from '../../src/shared/model/causes/explanation.ts';
 import type { CheckStatus } from '../../src/shared/replicated/checks/checks.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import type { ApplyOutcome, Instance } from '../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../src/shared/replicated/records.ts';
-import { latestLevel } from '../../src/state/registry/levels.ts';
 import { MachineDriver, registration } from './machine-driver.ts';
 
 interface StartOptions extends Metadata {

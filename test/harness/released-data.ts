@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { version } from '../../src/shared/base/runtime/version.ts';
-import { latestLevel } from '../../src/state/registry/levels.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 

@@ -12,7 +12,7 @@ import { ReportGuard } from '../../src/shared/base/report-guard.ts';
 import { Scheduler } from '../../src/shared/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/shared/base/runtime/system-facilities.ts';
 import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
-import { latestLevel } from '../../src/state/registry/levels.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { testConfig } from '../consensus/raft/harness/fixtures.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
 

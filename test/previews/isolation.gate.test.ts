@@ -4,9 +4,9 @@ import { expect, test } from 'vitest';
 import { electionsAmong, matcherOf, selectorOfName } from '../../src/shared/model/selector/selector.ts';
 import { defaultVisibility, isVisible, naming } from '../../src/shared/model/visibility.ts';
 import { isPreview } from '../../src/shared/replicated/environment-names.ts';
+import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../src/shared/replicated/machine.ts';
 import { holdersOf } from '../../src/shared/replicated/maintenance.ts';
-import { yieldingPreviewsLevel } from '../../src/state/registry/yielding-previews.ts';
 import { SeededRandom } from '../consensus/transport/random-messages.ts';
 import { captureOf, hashOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
@@ -85,5 +85,5 @@ test.each(seeds)(
 
 test('the same workloads find the harm that previews do below their feature level', async () => {
   for (const seed of seeds.slice(0, 2))
-    await expect(compareRuns(seed, yieldingPreviewsLevel - 1)).rejects.toThrow('to deeply equal');
+    await expect(compareRuns(seed, levelFor.yieldingPreviews - 1)).rejects.toThrow('to deeply equal');
 });

@@ -1,4 +1,4 @@
-import { latestLevel } from '../../src/state/registry/levels.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';

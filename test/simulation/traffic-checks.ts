@@ -1,7 +1,7 @@
 import { choiceOf, firstChoice, trafficInterfaces } from '../../src/shared/model/traffic.ts';
 import { conditionOf } from '../../src/shared/replicated/conditions.ts';
+import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
-import { presumptionLevel } from '../../src/state/registry/levels.ts';
 import type { RegistryState } from '../../src/state/registry/registry-state.ts';
 import type { SimulatedWorld } from './world.ts';
 
@@ -26,7 +26,7 @@ export function checkTraffic(
   command: Command,
   events: readonly RegistryEvent[],
 ): void {
-  if (command.type !== 'open-term' || state.position.featureLevel < presumptionLevel) return;
+  if (command.type !== 'open-term' || state.position.featureLevel < levelFor.presumptions) return;
   for (const { instance, previous } of events) {
     const [before, after] = [previous && trafficOf(previous), trafficOf(instance)];
     if (before === after) continue;

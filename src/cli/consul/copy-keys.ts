@@ -2,8 +2,10 @@
  * This file copies the keys of a Consul. It uses transactions on both sides, because a URL cannot carry every key, such
  * as `a/../b`. No message contains a value.
  */
+
 import { z } from 'zod';
 import { type KeyRights, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
+import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import { maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
 import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
 import { OriginError } from '../../sync/origin-error.ts';
@@ -17,8 +19,6 @@ export interface KeysReport {
   /** It is set if the import has left a key behind, or cannot tell. The warnings name the keys and the causes. */
   failure?: CommandError;
 }
-
-const keysLevel = 9;
 
 /** A write has at most this many characters of values, unless it has only one key. */
 const charactersPerWrite = 256 * 1024;
@@ -89,7 +89,7 @@ async function namesIn(consul: ConsulApi, report: KeysReport): Promise<string[]>
 /** Returns the keys that Manifest will accept from this token, so that no other value is read from Consul. */
 async function writableOf(names: string[], manifest: ConsulApi, report: KeysReport): Promise<string[]> {
   const cluster = await manifest.read('/v1/cluster', z.object({ feature_level: z.int() }));
-  if ((cluster?.feature_level ?? 0) < keysLevel) {
+  if (!capabilitiesAt(cluster?.feature_level ?? 0).keys) {
     leaveOut(report, names, `This cluster cannot store keys. Upgrade all members: see docs/upgrade.md. ${effect}`);
     return [];
   }

@@ -21,8 +21,9 @@ import { StorageDamagedError } from '../../consensus/storage/storage.ts';
 import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../shared/replicated/consul/indexes.ts';
+import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import { revisionAtFounding } from '../../state/registry/founding-numbers.ts';
-import { latestLevel, UnsupportedLevelError } from '../../state/registry/levels.ts';
+import { UnsupportedLevelError } from '../../state/registry/levels.ts';
 import {
   CaptureDecoder,
   type CaptureHeader,

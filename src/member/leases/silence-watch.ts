@@ -3,7 +3,6 @@ import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
 import type { MassSilence } from '../../state/registry/journal/cluster-journal.ts';
-import { massSilenceLevel } from '../../state/registry/levels.ts';
 import { sessionNodesOf } from '../../state/registry/locks/lost-locks.ts';
 import { isSpared } from '../../state/registry/presumptions.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
@@ -53,7 +52,7 @@ export class SilenceWatch {
 
   /** @param dueMs when the `unhealthy_after` of the instance passed */
   decideExpiry(instance: Row, dueMs: number, state: RegistryState, nowMs: number): ExpiryDecision {
-    if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
+    if (!state.position.has.massSilence) return 'unhealthy';
     this.#count(state, nowMs);
     const silence = state.massSilence;
     const graceMs = silence?.lasts ? silence.graceMs : this.#graceMs;

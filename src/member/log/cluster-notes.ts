@@ -1,7 +1,6 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Membership, VoteResponse } from '../../consensus/raft/types.ts';
 import type { NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
-import { causesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { vouchMs } from '../context/settings.ts';
 
@@ -54,7 +53,7 @@ export class ClusterNotes {
   tick(): void {
     const { raft, state } = this.#context;
     const { role, term, membership } = raft.standing();
-    if (role !== 'leader' || state.position.term !== term || state.position.featureLevel < causesLevel) return;
+    if (role !== 'leader' || state.position.term !== term || !state.position.has.clusterEvents) return;
     const members = membersOf(membership);
     if (members && JSON.stringify(members) !== JSON.stringify(state.notedMembers)) {
       this.#context.propose({ type: 'note-cluster', members });

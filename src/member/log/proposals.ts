@@ -9,6 +9,7 @@ import type {
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { Command, RegistryEvent, Stamp } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import {
@@ -21,7 +22,6 @@ import {
   requestIdOf,
   stamping,
 } from '../../state/registry/commands.ts';
-import { causesLevel } from '../../state/registry/levels.ts';
 import { defaultRegistryLimits } from '../../state/registry/memories.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -136,7 +136,7 @@ export class Proposals {
    */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
     const featureLevel = this.#parts.levels.next;
-    const hasNotes = (featureLevel ?? this.#context.state.position.featureLevel) >= causesLevel;
+    const hasNotes = capabilitiesAt(featureLevel ?? this.#context.state.position.featureLevel).clusterEvents;
     const notes = hasNotes ? this.#parts.notes.opening(vouched) : {};
     return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel, ...notes }, this.#stamp());
   }

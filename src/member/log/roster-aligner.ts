@@ -1,6 +1,5 @@
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { MemberReport } from '../../consensus/transport/transport.ts';
-import { alignmentLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { isUpToDate, type ReplicatedLog } from './replicated-log.ts';
 
@@ -82,7 +81,7 @@ export class RosterAligner {
   tick(): void {
     const { state, nowMs } = this.#context;
     for (const [id, { atMs }] of this.#comparisons) if (!this.#isRecent(atMs)) this.#comparisons.delete(id);
-    if (state.position.featureLevel < alignmentLevel || !isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
+    if (!state.position.has.rosterAlignment || !isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
     if (!this.#round && nowMs() >= this.#nextRoundMs) this.#beginIfDue();
     const round = this.#round;
     if (!round) return;

@@ -3,7 +3,7 @@ import type { OpenedStorage } from '../../consensus/storage/storage.ts';
 import type { Introduction, PeerMessage } from '../../consensus/transport/transport.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import { latestLevel, memberRolesLevel } from '../../state/registry/levels.ts';
+import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { askLeader } from './ask-leader.ts';
 import { Founding } from './founding.ts';
@@ -236,7 +236,7 @@ export class FoundingDriver {
   /** Asks the leader to add the peer, or to record its new address. */
   #askToAdd(id: NodeId, incarnation: string, { address, role, lostDirectory }: Introduction): void {
     // The leader of an older release would skip the role, and add a voter.
-    if (role && this.#context.state.position.featureLevel < memberRolesLevel) return;
+    if (role && !this.#context.state.position.has.memberRoles) return;
     askLeader(this.#context, { join: { id, incarnation, address, role }, lostDirectory });
   }
 

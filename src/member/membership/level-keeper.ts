@@ -1,14 +1,15 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import { names } from '../../shared/model/advice/advice-text.ts';
+import { firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
-import { firstLevel, levelOf } from '../../state/registry/levels.ts';
+import { levelOf } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 
 /**
- * Decides when the feature level rises (`src/state/registry/levels.ts`). A stopped member blocks the rise, because it may
+ * Decides when the feature level rises (`src/shared/replicated/feature-levels.ts`). A stopped member blocks the rise, because it may
  * come back with an older release. Members that do not vote yet count too, because they may get a vote before the entry
  * is applied.
  */

@@ -14,7 +14,6 @@ import type { OperatorRequest } from '../../consensus/transport/transport.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
-import { memberRolesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';
@@ -63,7 +62,7 @@ export class MembershipKeeper {
 
   /** Whether all members understand roles and generations. */
   get #hasRoles(): boolean {
-    return this.#context.state.position.featureLevel >= memberRolesLevel;
+    return this.#context.state.position.has.memberRoles;
   }
 
   /**

@@ -21,7 +21,6 @@ import type { DrainGuard, Registration } from '../../shared/replicated/records.t
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
 import { asLogged } from '../../state/registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../state/registry/drains/drains.ts';
-import { attemptsLevel, guardLevel, runsLevel } from '../../state/registry/levels.ts';
 import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
@@ -74,9 +73,7 @@ export class GuardedDrains {
    */
   #arrival({ idempotencyKey }: ServedOptions): DrainAttempt {
     const { position, appliedIndex } = this.#context.state;
-    return idempotencyKey !== undefined && position.featureLevel >= attemptsLevel
-      ? { arrivedAtIndex: appliedIndex }
-      : {};
+    return idempotencyKey !== undefined && position.has.drainAttempts ? { arrivedAtIndex: appliedIndex } : {};
   }
 
   /** Sends an attempt, and returns a refusal only if it also holds for all earlier attempts with the same idempotency key. */
@@ -93,7 +90,7 @@ export class GuardedDrains {
     return result;
   }
 
-  /** Below `runsLevel`, a restart drains without its run. Its later steps then write nothing, and get this result. */
+  /** Without the capability `restartRuns`, a restart drains without its run. Its later steps then write nothing, and get this result. */
   async resultWithoutRun(
     { name, id, run }: SetMaintenanceCommand,
     options: ServedOptions,
@@ -111,11 +108,11 @@ export class GuardedDrains {
   }
 
   get #hasRuns(): boolean {
-    return this.#context.state.position.featureLevel >= runsLevel;
+    return this.#context.state.position.has.restartRuns;
   }
 
   get #hasGuard(): boolean {
-    return this.#context.state.position.featureLevel >= guardLevel;
+    return this.#context.state.position.has.guardedDrains;
   }
 
   #minimumFor({ name, id, min_up = 0 }: SetMaintenanceCommand): number {
@@ -177,7 +174,7 @@ export class GuardedDrains {
       try {
         services.set(registration.name, environmentsFor(registration, options));
       } catch (error) {
-        if (!(error instanceof RegistryError && yieldsToNode(registration, position.featureLevel))) throw error;
+        if (!(error instanceof RegistryError && yieldsToNode(registration, position.has))) throw error;
       }
     }
     if (services.size === 0) throw unknownNode(node);

@@ -1,6 +1,5 @@
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { distinctName, nativeName } from '../../shared/model/consul/native-names.ts';
-import { serversLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 const maxChoices = 1_000;
@@ -21,7 +20,7 @@ export class ListedNames {
   of(consulName: string): string {
     const { catalog, rosters, position } = this.#context.state;
     const [native, distinct, spelling] = [nativeName(consulName), distinctName(consulName), consulName.toLowerCase()];
-    if (distinct === undefined || position.featureLevel < serversLevel) return native;
+    if (distinct === undefined || !position.has.hashedNames) return native;
     if (catalog.service(distinct)) return distinct;
     const listed = catalog.service(native);
     if (listed) {

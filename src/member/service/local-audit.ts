@@ -17,12 +17,7 @@ import { type AuditNote, type AuditReport, isCombinable, isOfClient } from '../.
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { RecordAuditCommand } from '../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import {
-  clientAuditLevel,
-  maxAuditCharacters,
-  type StoredAuditEntry,
-} from '../../state/registry/journal/audit-journal.ts';
-import { auditLevel } from '../../state/registry/levels.ts';
+import { maxAuditCharacters, type StoredAuditEntry } from '../../state/registry/journal/audit-journal.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import { AuditQueue, callerKeyOf, kindOf } from './audit-queue.ts';
@@ -70,7 +65,7 @@ export class LocalAudit implements AuditService {
   async record(note: AuditNote, isRead: boolean): Promise<void> {
     if (this.#isStopped) return;
     // Earlier releases would let such entries displace those of admins. The log of this member has the operation.
-    if (isOfClient(note) && this.#context.state.position.featureLevel < clientAuditLevel) return;
+    if (isOfClient(note) && !this.#context.state.position.has.clientAudit) return;
     const report = reportOf(note, isRead, Math.floor(this.#context.facilities.clock.wallMs()));
     this.#queue.add(report);
     if (isCombinable(report) && !this.#isPrompt(report)) return;
@@ -80,7 +75,7 @@ export class LocalAudit implements AuditService {
   async read({ since, before = Number.POSITIVE_INFINITY, limit = defaultPageSize }: AuditQuery): Promise<AuditPage> {
     await this.#readiness.catchUp({});
     // An empty list would suggest that nothing has happened.
-    if (this.#context.state.position.featureLevel < auditLevel) {
+    if (!this.#context.state.position.has.audit) {
       throw new RegistryError(
         'service_unavailable',
         "The audit can be read when all members run a release that has it. Until then, each member's log has the operations that the member served.",
@@ -140,8 +135,8 @@ export class LocalAudit implements AuditService {
       // The loop ends although reports keep arriving, or a flood of refusals would write without a pause.
       for (let left = this.#queue.size; this.#command || (left > 0 && this.#queue.size > 0); ) {
         if (this.#isStopped || this.#context.failure) return;
-        const { featureLevel } = this.#context.state.position;
-        if (!this.#readiness.isServing || featureLevel < auditLevel) return this.#retryLater();
+        const { has } = this.#context.state.position;
+        if (!this.#readiness.isServing || !has.audit) return this.#retryLater();
         if (!this.#command) {
           const reports = this.#queue.take();
           left -= reports.length;

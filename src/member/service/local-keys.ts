@@ -19,8 +19,6 @@ import {
   storesOnlyLocks,
   type TransactKeysCommand,
 } from '../../shared/replicated/keys/transactions.ts';
-import { keyQuotaLevel } from '../../state/registry/levels.ts';
-import { sessionReservesLevel } from '../../state/registry/locks/session-reserves.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
@@ -67,7 +65,7 @@ export class LocalKeys implements KeyService {
   }
 
   get #hasQuotaLevel(): boolean {
-    return this.#context.state.position.featureLevel >= keyQuotaLevel;
+    return this.#context.state.position.has.keyQuota;
   }
 
   /** The share of the quota that the keys use, by their number or by their memory. */
@@ -124,7 +122,7 @@ export class LocalKeys implements KeyService {
 
   #reserveOfLocks(operations: readonly KeyOperation[]): number {
     const { sessions, position } = this.#context.state;
-    if (position.featureLevel < sessionReservesLevel) return reserveForLocks.any;
+    if (!position.has.sessionReserves) return reserveForLocks.any;
     const shares = sessionIdsIn(operations).map((id) => {
       const lease = sessions.find(id);
       return reserveForLocks[(lease && sessions.reserves.forKeysOf(lease.session)) ?? 'any'];

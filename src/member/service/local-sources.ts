@@ -21,7 +21,6 @@ import type { CommandResult } from '../../shared/replicated/machine.ts';
 import { isRenewal, type SourceCommand } from '../../shared/replicated/sources/source-commands.ts';
 import type { Omissions, SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { maxActorCharacters } from '../../state/registry/commands.ts';
-import { furtherEnvironmentsLevel, sourcesLevel } from '../../state/registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import { sourceRequestId } from './writes/request-ids.ts';
@@ -139,7 +138,7 @@ export class LocalSources implements SourceService {
     refused: ItemRefusal[],
   ): Promise<ValidChange['put']> {
     const isTooNew = ({ metadata }: ValidChange['put'][number]) =>
-      this.#context.state.position.featureLevel < furtherEnvironmentsLevel && isFurther(metadata?.environment);
+      !this.#context.state.position.has.furtherEnvironments && isFurther(metadata?.environment);
     if (!put.some(isTooNew)) return put;
     if (!this.#readiness.isServing) await this.#readiness.untilServing(options);
     await this.#readiness.catchUp(options);
@@ -158,7 +157,7 @@ export class LocalSources implements SourceService {
     const types: readonly CommandResult['type'][] = [type, 'done', 'source-refused'];
     let result = await this.#writes.send(command, types, options, requestId);
     // A large remote source changes in several entries, so that local heartbeats can come between them.
-    while (result.type === 'done' && this.#context.state.position.featureLevel >= sourcesLevel) {
+    while (result.type === 'done' && this.#context.state.position.has.sources) {
       try {
         result = await this.#writes.sendAgain(command, types, options, requestId);
         if (result.type === 'source-refused') throw sourceError(command.name, result, options.environments);

@@ -20,8 +20,8 @@ import type {
   Watcher,
 } from '../../shared/model/service.ts';
 import { type Endpoint, endpointOf } from '../../shared/replicated/endpoints.ts';
+import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { latestLevel } from '../../state/registry/levels.ts';
 import { restorePauseMs } from '../../state/registry/locks/locks.ts';
 import { hashInSlices } from '../../state/registry/snapshot.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';

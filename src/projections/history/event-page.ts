@@ -1,9 +1,9 @@
+import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { BlockDecoder, BlockEncoder } from '../../state/instance-encoding/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../state/instance-encoding/instance-lines.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { textsOf } from '../../state/registry/catalog/packed-registration.ts';
-import { blocksLevel, compactHistoryLevel } from '../../state/registry/levels.ts';
 import { isKept, type Omission, omissionsIn, withPlaceholders } from './omitted-events.ts';
 
 /*
@@ -36,10 +36,11 @@ const valuesPerEvent = 7;
 
 /** Encodes a page in the shortest form that every release with this feature level can read. */
 export function encodePage(events: readonly RegistryEvent[], featureLevel: number): string {
+  const has = capabilitiesAt(featureLevel);
   const omissions = omissionsIn(events);
   const kept = omissions.length > 0 ? events.filter(isKept) : events;
-  const isBlock = featureLevel >= blocksLevel && kept.length > 0;
-  const text = isBlock ? encodeBlock(kept) : encodeEvents(kept, featureLevel >= compactHistoryLevel);
+  const isBlock = has.instanceBlocks && kept.length > 0;
+  const text = isBlock ? encodeBlock(kept) : encodeEvents(kept, has.compactHistory);
   return omissions.length > 0 ? `${omissionMark}${JSON.stringify(omissions)}\n${text}` : text;
 }
 

@@ -11,7 +11,6 @@ import { matchingCost } from '../../shared/replicated/queries/filters.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { Change } from '../../state/registry/catalog/status-runs.ts';
 import type { Position } from '../../state/registry/command-executor.ts';
-import { massRecordLevel } from '../../state/registry/levels.ts';
 import { memoryOfEvents } from './archive/archive-pages.ts';
 import { maxFoundBytes, searchArchive } from './archive/archive-search.ts';
 import type { EventArchive } from './archive/event-archive.ts';
@@ -166,9 +165,9 @@ export class History {
   }
 
   /** Call this before the changes of a cold start, with the state before it and with the time of its entry. */
-  beginColdStart(before: Pick<Position, 'revision' | 'featureLevel'>, instances: number, atMs: number): void {
+  beginColdStart(before: Pick<Position, 'revision' | 'has'>, instances: number, atMs: number): void {
     const { massRestartInstances = defaultMassRestartInstances } = this.limits;
-    if (before.featureLevel >= massRecordLevel && instances >= massRestartInstances)
+    if (before.has.massRestartRecords && instances >= massRestartInstances)
       this.#archive?.beginMassRestart(before.revision, atMs);
   }
 

@@ -1,8 +1,8 @@
+import { firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { Command, Instance, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Status } from '../../shared/replicated/records.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../registry/commands.ts';
-import { firstLevel } from '../registry/levels.ts';
 import { defaultRegistryLimits, RequestMemory, Tombstones } from '../registry/memories.ts';
 import { CaptureDecoder, emptySections, type RegistryCapture } from '../registry/snapshot.ts';
 import type { OldData } from './format-5-reader.ts';

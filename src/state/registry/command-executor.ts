@@ -3,6 +3,7 @@ import type { Sliced } from '../../shared/base/slices.ts';
 import { nodeLimitOf, owningNodeOf } from '../../shared/replicated/access/node-limits.ts';
 import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { firstIndexAtFounding } from '../../shared/replicated/consul/indexes.ts';
+import { type Capabilities, capabilitiesAt, firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type {
   AlignRostersCommand,
@@ -32,27 +33,7 @@ import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import {
-  alignmentLevel,
-  auditLevel,
-  causesLevel,
-  checkLevel,
-  checksLevel,
-  departuresLevel,
-  emptyRostersLevel,
-  firstLevel,
-  levelOf,
-  locksLevel,
-  massSilenceLevel,
-  mergedElectionsLevel,
-  nodeLimitsLevel,
-  nodeNamesLevel,
-  presumptionLevel,
-  rostersLevel,
-  smallIndexesLevel,
-  sourcesLevel,
-  storedProductionLevel,
-} from './levels.ts';
+import { checkLevel, levelOf } from './levels.ts';
 import { LocalInstances } from './local-instances.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
@@ -69,7 +50,10 @@ import { lostIdReason } from './yielding-previews.ts';
 
 /** A read-only view of the counters and clocks of the state machine. */
 export type Position = Readonly<
-  Pick<CommandExecutor, 'term' | 'featureLevel' | 'revision' | 'foundingRevision' | 'firstIndex' | 'wallMs' | 'leaseMs'>
+  Pick<
+    CommandExecutor,
+    'term' | 'featureLevel' | 'has' | 'revision' | 'foundingRevision' | 'firstIndex' | 'wallMs' | 'leaseMs'
+  >
 >;
 
 /**
@@ -81,7 +65,7 @@ export class CommandExecutor<Reader = unknown> {
   entryIndex = 0;
   /** The greatest Raft term whose `open-term` command has been applied. */
   term = 0;
-  /** The cluster's feature level, which decides which commands the log may contain (see `levels.ts`). */
+  /** The cluster's feature level, which decides which commands the log may contain and which capabilities it `has`. */
   featureLevel = firstLevel;
   /** The revision grows with every change that a reader can see. */
   revision = 0;
@@ -98,7 +82,7 @@ export class CommandExecutor<Reader = unknown> {
   events: Change[] = [];
   readonly tokens = new TokenTable();
   readonly nodeInvitations: NodeInvitationTable;
-  /** The events of the registry itself. The journal stays empty below `causesLevel`. */
+  /** The events of the registry itself. The journal stays empty without the capability `clusterEvents`. */
   readonly cluster = new ClusterJournal();
   readonly audit = new AuditJournal();
   readonly keys: KeyStore = new KeyStore(() => this);
@@ -111,7 +95,7 @@ export class CommandExecutor<Reader = unknown> {
   readonly guard = new ReportGuard();
   /** Only the reports read the projection. No result of a command may depend on it. */
   readonly projection: Projection & Reader;
-  /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
+  /** The revisions of the last changes. They are `null` without the capability `lastChanges`. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
   #actor: string | undefined;
@@ -154,8 +138,8 @@ export class CommandExecutor<Reader = unknown> {
       entryIndex: () => this.entryIndex,
       leaseMs: () => this.leaseMs,
       mayGrant: () => !this.locks.isPaused,
-      isMerged: () => this.featureLevel >= mergedElectionsLevel,
-      nodeOf: ({ registration }) => (this.featureLevel >= nodeLimitsLevel ? owningNodeOf(registration) : undefined),
+      isMerged: () => this.has.mergedElections,
+      nodeOf: ({ registration }) => (this.has.nodeLimits ? owningNodeOf(registration) : undefined),
       nextToken: () => this.locks.nextToken(),
       update: (previous, changed, reason, isRequested) => {
         const instance = { ...changed, revision: ++this.revision };
@@ -166,6 +150,11 @@ export class CommandExecutor<Reader = unknown> {
     const { drains } = this.#instances;
     const { elections } = this;
     this.#nodes = new NodeBoundary({ position: this, catalog, copies, tombstones, drains, keys, locks, elections });
+  }
+
+  /** The capabilities of the cluster's feature level. */
+  get has(): Capabilities {
+    return capabilitiesAt(this.featureLevel);
   }
 
   /**
@@ -187,19 +176,18 @@ export class CommandExecutor<Reader = unknown> {
     const limit = nodeLimitOf(command);
     const crossing = limit && this.#nodes.crossingOf(command, limit);
     if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
-    const refusal =
-      refusalAtBoundary(command, this.#catalog, this.copies, this.featureLevel) ?? this.sources.refusalOf(command);
+    const refusal = refusalAtBoundary(command, this.#catalog, this.copies, this.has) ?? this.sources.refusalOf(command);
     if (refusal) return refusal;
     switch (command.type) {
       case 'register':
         return (
-          (this.featureLevel >= nodeNamesLevel && refusalOfTakenName(command, this.#catalog)) ||
+          (this.has.exclusiveNodeNames && refusalOfTakenName(command, this.#catalog)) ||
           this.#instances.register(command)
         );
       case 'heartbeats':
         return yield* this.#instances.heartbeats(command);
       case 'deregister':
-        if (this.featureLevel >= causesLevel) this.#reason = command.reason;
+        if (this.has.reasons) this.#reason = command.reason;
         return this.#deregister(command);
       case 'set-maintenance':
         return this.#drains.ofInstance(command);
@@ -227,7 +215,7 @@ export class CommandExecutor<Reader = unknown> {
         if (this.featureLevel >= levelOf(command)) this.#journal(() => this.cluster.noted(command, this));
         return { type: 'done' };
       case 'record-audit':
-        if (this.featureLevel >= auditLevel) this.#journal(() => this.audit.record(command, this.leaseMs));
+        if (this.has.audit) this.#journal(() => this.audit.record(command, this.leaseMs));
         return { type: 'done' };
       case 'transact-keys':
         return this.featureLevel >= levelOf(command) ? this.keys.execute(command, this.locks) : { type: 'done' };
@@ -236,11 +224,11 @@ export class CommandExecutor<Reader = unknown> {
       case 'revoke-lock':
       case 'create-session':
       case 'destroy-session':
-        return this.featureLevel >= locksLevel ? yield* this.locks.execute(command) : { type: 'done' };
+        return this.has.locks ? yield* this.locks.execute(command) : { type: 'done' };
       case 'open-source':
       case 'change-source':
       case 'delete-source':
-        return this.featureLevel >= sourcesLevel ? yield* this.sources.execute(command) : { type: 'done' };
+        return this.has.sources ? yield* this.sources.execute(command) : { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
@@ -282,7 +270,7 @@ export class CommandExecutor<Reader = unknown> {
   }
 
   #expect(command: ExpectCommand): CommandResult {
-    if (this.featureLevel < rostersLevel) return { type: 'done' };
+    if (!this.has.expectations) return { type: 'done' };
     this.projection.expect(command.name, command.environment, command.count, {
       atMs: this.wallMs,
       revision: this.revision,
@@ -304,8 +292,8 @@ export class CommandExecutor<Reader = unknown> {
       this.cluster.events.entries.some(
         (event) => event.type === 'expected' && event.atMs >= atMs && event.revision >= revision,
       );
-    if (this.featureLevel >= alignmentLevel && !isOvertaken)
-      yield* this.projection.aligning(command, isUnchanged, this.wallMs, this.featureLevel >= emptyRostersLevel);
+    if (this.has.rosterAlignment && !isOvertaken)
+      yield* this.projection.aligning(command, isUnchanged, this.wallMs, this.has.emptyRosters);
     return { type: 'done' };
   }
 
@@ -352,7 +340,7 @@ export class CommandExecutor<Reader = unknown> {
     return { type: 'done' };
   }
 
-  /** Finds nothing below `massSilenceLevel`, where no lost lock is recorded. */
+  /** Finds nothing without the capability `lostLocks`. */
   #findingFormerPrimaries(isColdStart: boolean): Sliced<ReadonlySet<number>> {
     return findingFormerPrimaries(this.#catalog, this.locks.sessions.lostLocks, this.leaseMs, isColdStart);
   }
@@ -365,7 +353,7 @@ export class CommandExecutor<Reader = unknown> {
   }
 
   #spare(item: ExpiryItem): void {
-    if (this.featureLevel < massSilenceLevel) return;
+    if (!this.has.massSilence) return;
     this.#reason = writeReason({ kind: 'mass-silence' });
     const spared = this.#instances.spare(item);
     this.#reason = undefined;
@@ -374,12 +362,11 @@ export class CommandExecutor<Reader = unknown> {
 
   *#raiseLevel(featureLevel: number): Sliced<CommandResult> {
     checkLevel(featureLevel, this.#supportedLevel);
-    const before = this.featureLevel;
-    const reaches = (level: number): boolean => before < level && featureLevel >= level;
+    const had = this.has;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
-    if (this.featureLevel >= checksLevel) this.changes ??= new LastChanges({ since: this.revision });
-    if (reaches(mergedElectionsLevel)) yield* this.elections.merging();
-    if (reaches(storedProductionLevel)) yield* this.#instances.movingStoredToProduction();
+    if (this.has.lastChanges) this.changes ??= new LastChanges({ since: this.revision });
+    if (this.has.mergedElections && !had.mergedElections) yield* this.elections.merging();
+    if (this.has.storedProduction && !had.storedProduction) yield* this.#instances.movingStoredToProduction();
     return { type: 'done' };
   }
 
@@ -391,16 +378,16 @@ export class CommandExecutor<Reader = unknown> {
       this.foundingRevision = revisionAtFounding(this.wallMs);
       this.revision = this.foundingRevision;
       this.nextLeaseId = this.revision + 1;
-      if (this.featureLevel >= smallIndexesLevel) this.firstIndex = firstIndexAtFounding(this.wallMs);
+      if (this.has.smallIndexes) this.firstIndex = firstIndexAtFounding(this.wallMs);
     }
-    if (this.featureLevel >= causesLevel) this.#recordTerm(command, lastWriteMs);
+    if (this.has.clusterEvents) this.#recordTerm(command, lastWriteMs);
     // A restore sets the term of the backup to 0.
-    if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) {
+    if (this.term === 0 && this.entryIndex > 1 && this.has.locks) {
       yield* this.locks.pausing();
       yield* this.elections.endingAll();
     }
     // A backup can be days old, so nothing is presumed about its instances.
-    const presumes = this.term !== 0 && this.featureLevel >= presumptionLevel;
+    const presumes = this.term !== 0 && this.has.presumptions;
     if (coldStart || this.term === 0) yield* this.sources.restarting(this.#reason, presumes);
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
@@ -457,6 +444,6 @@ export class CommandExecutor<Reader = unknown> {
   #nodeRemoved(header: InstanceHeader): void {
     const { registration } = instanceOf(header);
     const node = ownerOf(registration) === 'node' && owningNodeOf(registration);
-    if (node && this.featureLevel >= departuresLevel) this.nodeInvitations.nodeRemoved(node);
+    if (node && this.has.departedTokens) this.nodeInvitations.nodeRemoved(node);
   }
 }

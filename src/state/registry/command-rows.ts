@@ -110,7 +110,7 @@ export interface CommandSender {
 export interface CommandRow<C extends Command, Field extends keyof WireBodies> {
   /** The field of the protobuf message that holds commands of this type. */
   readonly field: Field;
-  /** The feature level that introduced the type (`levels.ts`). */
+  /** The feature level that introduced the type (`levelFor` in `feature-levels.ts`). */
   readonly level: number;
   /** Returns the level that one command needs, for a type that later levels have extended. */
   readonly levelOfContent?: (command: C) => number;

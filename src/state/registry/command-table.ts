@@ -2,10 +2,10 @@
 
 import type { AuditReport } from '../../shared/replicated/access/audit.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/replicated/checks/checks.ts';
+import { firstLevel, levelFor } from '../../shared/replicated/feature-levels.ts';
 import { checkOperations, fitsOlderReleases } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
 import { checkSourcedRegistration } from '../../shared/replicated/sources/source-puts.ts';
-import { levelOfRegistration } from '../../shared/replicated/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
 import { parseExpectation } from '../../shared/replicated/validation/expectation-request.ts';
 import {
@@ -18,6 +18,7 @@ import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire } from './keys/key-encoding.ts';
 import { leaseRows } from './locks/lease-rows.ts';
+import { levelOfRegistration } from './registration-levels.ts';
 import { sourceRows } from './sources/source-rows.ts';
 import { tokenRows } from './token-rows.ts';
 
@@ -31,7 +32,7 @@ export const maxReportsPerCommand = 250;
 const table: Table = {
   register: {
     field: 'register',
-    level: 4,
+    level: levelFor.instances,
     levelOfContent: ({ registration }) => levelOfRegistration(registration),
     toWire: ({ registration, validateDependencies, updatesRevision = 0, leaseId = 0 }) => ({
       registrationJson: Buffer.from(registrationToJson(registration)),
@@ -56,7 +57,7 @@ const table: Table = {
   },
   heartbeats: {
     field: 'heartbeats',
-    level: 4,
+    level: levelFor.instances,
     toWire: ({ leaseIds }) => ({ leaseIdDeltas: deltas(leaseIds) }),
     fromWire: ({ leaseIdDeltas }) => ({ type: 'heartbeats', leaseIds: sums(leaseIdDeltas) }),
     check({ leaseIds: { length } }) {
@@ -66,8 +67,8 @@ const table: Table = {
   },
   deregister: {
     field: 'deregister',
-    level: 4,
-    levelOfContent: ({ reason }) => (reason === undefined ? 4 : 9),
+    level: levelFor.instances,
+    levelOfContent: ({ reason }) => (reason === undefined ? firstLevel : levelFor.reasons),
     toWire: ({ name, id, leaseId, reason }) => ({ name, id, leaseId: leaseId ?? 0, ...(reason && { reason }) }),
     fromWire: ({ name, id, leaseId, reason }, requested) => ({
       type: 'deregister',
@@ -84,8 +85,8 @@ const table: Table = {
   },
   expire: {
     field: 'expire',
-    level: 4,
-    levelOfContent: ({ items }) => (items.some(({ to }) => to === 'presumed') ? 11 : 4),
+    level: levelFor.instances,
+    levelOfContent: ({ items }) => (items.some(({ to }) => to === 'presumed') ? levelFor.massSilence : firstLevel),
     toWire: ({ term, items }) => ({
       term,
       items: items.map(({ leaseId, heartbeatIndex, to }) => ({
@@ -108,16 +109,17 @@ const table: Table = {
   },
   'open-term': {
     field: 'openTerm',
-    level: 4,
-    levelOfContent: ({ leader, leaderlessMs, members }) => ((leader ?? leaderlessMs ?? members) === undefined ? 4 : 9),
+    level: levelFor.instances,
+    levelOfContent: ({ leader, leaderlessMs, members }) =>
+      (leader ?? leaderlessMs ?? members) === undefined ? firstLevel : levelFor.clusterEvents,
     toWire: termOpening,
     fromWire: (body) => ({ type: 'open-term', ...termOpening(body) }),
     check: null,
   },
   'note-cluster': {
     field: 'noteCluster',
-    level: 9,
-    levelOfContent: ({ silence }) => (silence ? 11 : 9),
+    level: levelFor.clusterEvents,
+    levelOfContent: ({ silence }) => (silence ? levelFor.massSilence : levelFor.clusterEvents),
     toWire: ({ members = [], slowClock = null, silence = null }) => ({ members, slowClock, silence }),
     fromWire: ({ members, slowClock, silence }) => ({
       type: 'note-cluster',
@@ -129,14 +131,14 @@ const table: Table = {
   },
   'advance-clock': {
     field: 'advanceClock',
-    level: 4,
+    level: levelFor.instances,
     toWire: () => ({}),
     fromWire: () => ({ type: 'advance-clock' }),
     check: null,
   },
   'raise-level': {
     field: 'raiseLevel',
-    level: 4,
+    level: levelFor.instances,
     toWire: ({ featureLevel }) => ({ featureLevel }),
     fromWire: ({ featureLevel }) => ({ type: 'raise-level', featureLevel }),
     check: null,
@@ -144,7 +146,7 @@ const table: Table = {
   ...drainRows,
   resign: {
     field: 'resign',
-    level: 9,
+    level: levelFor.locks,
     toWire: ({ name, id, leaderToken = 0, leaseId = 0, stopped }) => ({
       name,
       id,
@@ -167,7 +169,7 @@ const table: Table = {
   },
   'set-check': {
     field: 'setCheck',
-    level: 8,
+    level: levelFor.checks,
     toWire: (command) => command,
     fromWire: (body, requested) => ({ ...body, type: 'set-check', ...requested }),
     check(command) {
@@ -176,7 +178,7 @@ const table: Table = {
   },
   'report-checks': {
     field: 'reportChecks',
-    level: 8,
+    level: levelFor.checks,
     toWire: (command) => command,
     fromWire: ({ reports }) => ({ type: 'report-checks', reports }),
     check({ reports }) {
@@ -187,8 +189,8 @@ const table: Table = {
   ...tokenRows,
   'transact-keys': {
     field: 'transactKeys',
-    level: 9,
-    levelOfContent: ({ operations }) => (fitsOlderReleases(operations) ? 9 : 10),
+    level: levelFor.keys,
+    levelOfContent: ({ operations }) => (fitsOlderReleases(operations) ? levelFor.keys : levelFor.largeTransactions),
     toWire: ({ operations, quota }) => ({ operations, maxKeys: quota.keys, maxBytes: quota.bytes }),
     fromWire: ({ operations, maxKeys, maxBytes }) => ({
       type: 'transact-keys',
@@ -201,7 +203,7 @@ const table: Table = {
   ...sourceRows,
   expect: {
     field: 'expect',
-    level: 12,
+    level: levelFor.expectations,
     toWire: ({ name, environment, count }) => ({ name, environment, count }),
     fromWire: ({ name, environment, count }, { actor }) => ({
       type: 'expect',
@@ -214,7 +216,7 @@ const table: Table = {
   },
   'align-rosters': {
     field: 'alignRosters',
-    level: 13,
+    level: levelFor.rosterAlignment,
     toWire: (command) => command,
     fromWire: (body) => ({ ...body, type: 'align-rosters' }),
     check({ part, parts }) {
@@ -223,7 +225,7 @@ const table: Table = {
   },
   'record-audit': {
     field: 'recordAudit',
-    level: 9,
+    level: levelFor.audit,
     toWire: ({ member, batch, reports }) => ({ member, batch, reports }),
     fromWire: ({ member, batch, reports }) => ({ type: 'record-audit', member, batch, reports: reports.map(copyOf) }),
     check({ member, batch, reports }) {

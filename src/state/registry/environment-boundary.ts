@@ -1,4 +1,5 @@
 import { crossingOf } from '../../shared/replicated/access/environments.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { Command, CommandRefusal, InstanceCommand } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ClientCommand } from './command-rows.ts';
@@ -47,14 +48,14 @@ export function refusalAtBoundary(
   command: Command,
   catalog: ReadonlyCatalog,
   copies: ReadonlyCopies,
-  featureLevel: number,
+  has: Capabilities,
 ): CommandRefusal | null {
   if (!('within' in command) || command.within === undefined) return null;
   const after = command.type === 'register' ? command.registration : undefined;
   const { name, id } = command.type === 'register' ? command.registration : command;
   // A copy counts too, because a registration with its id would remove it.
   const listed = catalog.registrationOf(name, id) ?? copies.find(name, id)?.registration;
-  const before = yieldsToCommand(listed, command, featureLevel) ? undefined : listed;
+  const before = yieldsToCommand(listed, command, has) ? undefined : listed;
   const crossing = crossingOf(command.within, before, after);
   return crossing && { type: 'refused', code: 'forbidden', details: crossing };
 }

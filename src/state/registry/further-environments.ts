@@ -11,7 +11,7 @@ import { ownerOf } from '../../shared/replicated/owners.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
-/** Below `furtherEnvironmentsLevel`, no instance has a further environment, so nothing is refused. */
+/** Without the capability `furtherEnvironments`, no instance has a further environment, so nothing is refused. */
 export function refusalOfEnvironment(command: RegisterCommand, catalog: ReadonlyCatalog): CommandRefusal | null {
   const details = refusalOfListedId(command, catalog) ?? refusalOfOneMore(command.registration, catalog);
   return details && { type: 'refused', code: 'environment_refused', details };

@@ -11,7 +11,6 @@ import { holdersOf } from '../../shared/replicated/maintenance.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import { isExcused } from './check-states.ts';
 import type { CommandExecutor } from './command-executor.ts';
-import { failedChecksLevel, mergedElectionsLevel, presumptionLevel } from './levels.ts';
 import { textOfLock } from './locks/bare-leases.ts';
 import type { RegistryState } from './registry-state.ts';
 
@@ -72,14 +71,14 @@ function assertLeases({ state, executor, instances, assert }: Inspection): void 
   }
 }
 
-function assertPresumptions({ executor: { featureLevel }, instances, assert }: Inspection): void {
+function assertPresumptions({ executor: { has }, instances, assert }: Inspection): void {
   for (const instance of instances) {
     const { status, presumed, checks } = instance;
     if (checks) assert(status === statusOfChecks(checks), 'The checks of an instance decide its status', instance);
     if (!presumed) continue;
     assert(status === 'unknown', 'Only an unknown instance has a presumption', instance);
-    const level = checks && presumed === 'unhealthy' ? failedChecksLevel : presumptionLevel;
-    assert(featureLevel >= level, 'A presumption needs its feature level', instance);
+    const isAllowed = checks && presumed === 'unhealthy' ? has.failedChecks : has.presumptions;
+    assert(isAllowed, 'A presumption needs its feature level', instance);
   }
 }
 
@@ -122,7 +121,7 @@ function assertSessions({ state: { keys, sessions, catalog, isGrantingPaused }, 
 }
 
 function assertElections({ state, executor, instances, assert }: Inspection): void {
-  const isMerged = executor.featureLevel >= mergedElectionsLevel;
+  const isMerged = executor.has.mergedElections;
   const groupOf = (name: string, environment: Environment | undefined): string =>
     `${name} ${isMerged ? electionOf(environment) : environment}`;
   const led = new Set<string>();

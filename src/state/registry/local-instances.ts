@@ -9,6 +9,7 @@ import {
 } from '../../shared/replicated/checks/checks.ts';
 import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import { displacesPreview } from '../../shared/replicated/environment-refusals.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type {
   CheckReport,
@@ -48,7 +49,7 @@ import { InstanceDrains } from './drains/instance-drains.ts';
 import { nodeOfRemains, remainsOf } from './drains/removed-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { refusalOfEnvironment } from './further-environments.ts';
-import { copiedDependenciesLevel, extendedChecksLevel, failedChecksLevel, serviceOrderLevel } from './levels.ts';
+import { movedToProduction } from './legacy/stored-production.ts';
 import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
@@ -56,7 +57,6 @@ import { presumptionOf, presumptionWith, withPresumption } from './presumptions.
 import type { RoutineChanges } from './routine-changes.ts';
 import type { Copies } from './sources/copies.ts';
 import type { SourceTable } from './sources/source-table.ts';
-import { movedToProduction } from './stored-production.ts';
 import { refusalOfReservedId, yieldsTo, yieldsToCommand, yieldsToNode } from './yielding-previews.ts';
 
 /**
@@ -69,7 +69,7 @@ export const sliceInstances = 200;
 export interface InstanceHost {
   revision: number;
   nextLeaseId: number;
-  readonly featureLevel: number;
+  readonly has: Capabilities;
   readonly entryIndex: number;
   readonly wallMs: number;
   readonly leaseMs: number;
@@ -106,10 +106,10 @@ export class LocalInstances {
     const { registration, validateDependencies, updatesRevision, leaseId } = command;
     const { name, id, metadata } = registration;
     const holder = this.#catalog.find(name, id);
-    const preview = yieldsToCommand(holder?.registration, command, this.#host.featureLevel) ? holder : undefined;
+    const preview = yieldsToCommand(holder?.registration, command, this.#host.has) ? holder : undefined;
     const before = preview ? undefined : holder;
     if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
-    // Below `yieldingPreviewsLevel`, a preview that loses its id is replaced, but passes on no drain and no results of checks.
+    // Without the capability `yieldingPreviews`, a preview that loses its id is replaced, but passes on no drain and no results of checks.
     const earlier = displacesPreview(before?.registration.metadata.environment, metadata.environment)
       ? undefined
       : before;
@@ -118,7 +118,7 @@ export class LocalInstances {
       (before ? null : this.#refusalOfUnlistedId(command)) ?? refusalOfEnvironment(command, this.#catalog);
     if (refusal) return refusal;
     if (validateDependencies) {
-      const copies = this.#host.featureLevel >= copiedDependenciesLevel ? [...this.#host.copies.all()] : [];
+      const copies = this.#host.has.copiedDependencies ? [...this.#host.copies.all()] : [];
       const isListed = (service: string) =>
         this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
       const missing = (metadata.dependencies ?? []).filter(
@@ -137,7 +137,7 @@ export class LocalInstances {
     if (leaseId !== undefined) this.#continueAfter(leaseId);
     // Results from before a reboot say nothing about the programs that run now.
     const checked = earlier && isOfOtherBoot(earlier, registration) ? undefined : earlier;
-    const marksFailures = this.#host.featureLevel >= failedChecksLevel;
+    const marksFailures = this.#host.has.failedChecks;
     const checks = registration.checks && firstStates(registration, checked, this.#nextMoment(), marksFailures);
     const fresh: Instance = {
       registration,
@@ -168,7 +168,7 @@ export class LocalInstances {
   /** Whether a preview has left a drain or a weight under the id, which this registration discards. */
   #hasRemainsOfPreview(registration: Registration): boolean {
     const tombstone = this.#tombstones.find(registration.name, registration.id);
-    return yieldsTo(tombstone?.drain ?? tombstone?.kept, registration, this.#host.featureLevel);
+    return yieldsTo(tombstone?.drain ?? tombstone?.kept, registration, this.#host.has);
   }
 
   /** Removes an instance whose id another instance takes in the same log entry. */
@@ -206,7 +206,7 @@ export class LocalInstances {
     return registered(instance, false);
   }
 
-  /** Call this when the feature level reaches `storedProductionLevel`. The instances keep their leases. */
+  /** Call this when the cluster gains the capability `storedProduction`. The instances keep their leases. */
   *movingStoredToProduction(): Sliced<void> {
     let count = 0;
     for (const row of this.#catalog.byService()) {
@@ -347,7 +347,7 @@ export class LocalInstances {
    * @param formerPrimaries the leases that get no presumption. It is `null` if nothing is presumed about any instance
    */
   *restarting(formerPrimaries: ReadonlySet<number> | null): Sliced<void> {
-    const { featureLevel, routine } = this.#host;
+    const { has, routine } = this.#host;
     const { rows } = this.#catalog;
     // A routine instance keeps the time of its last heartbeat, whatever the renewal says.
     const renewal = this.#renewal(0);
@@ -355,11 +355,11 @@ export class LocalInstances {
       const isDoubted = formerPrimaries?.has(rows.leaseIdAt(slot));
       if (formerPrimaries && !isDoubted && routine.restart(slot, renewal)) return;
       const before = rows.at(slot);
-      this.#restart(before, formerPrimaries ? presumptionOf(before, featureLevel >= failedChecksLevel) : undefined);
+      this.#restart(before, formerPrimaries ? presumptionOf(before, has.failedChecks) : undefined);
       if (isDoubted) this.doubt(before.leaseId);
     };
     let count = 0;
-    for (const slots of featureLevel >= serviceOrderLevel ? this.#catalog.slotsByService() : [this.#catalog.slots()]) {
+    for (const slots of has.serviceOrder ? this.#catalog.slotsByService() : [this.#catalog.slots()]) {
       for (const slot of slots) {
         restart(slot);
         if (++count % sliceInstances === 0) yield;
@@ -382,7 +382,7 @@ export class LocalInstances {
     const instance = renewed(before, renewal);
     this.#catalog.renew(before.leaseId, renewal);
     if (!before.checks) return;
-    const marksFailures = this.#host.featureLevel >= extendedChecksLevel;
+    const marksFailures = this.#host.has.uncheckedAfterColdStart;
     this.#setStates(
       instance,
       withoutResults(before, this.#nextMoment(), marksFailures, presumed === 'unhealthy'),
@@ -411,13 +411,11 @@ export class LocalInstances {
       cause,
       atWallMs: this.#host.wallMs,
       atLeaseMs: this.#host.leaseMs,
-      ...nodeOfRemains(instance, this.#host.featureLevel),
-      ...remainsOf(instance, cause, this.#host.featureLevel, reason),
+      ...nodeOfRemains(instance, this.#host.has),
+      ...remainsOf(instance, cause, this.#host.has, reason),
     });
     // A departure can refuse the drain of its node, and hide that of another environment's instance with the same id.
-    const departure = yieldsToNode(instance.registration, this.#host.featureLevel)
-      ? null
-      : departureOf(instance, this.#host);
+    const departure = yieldsToNode(instance.registration, this.#host.has) ? null : departureOf(instance, this.#host);
     if (departure) this.#tombstones.addDeparture(departure);
     this.#host.revision++;
     this.#announce(cause, instance, instance);

@@ -1,5 +1,6 @@
 /** Computes whether an instance is draining, and its weight, after a command. */
 
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { Instance, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
 import {
   defaultWeight,
@@ -11,7 +12,6 @@ import {
 } from '../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
-import { causesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 
 interface MaintenanceChange {
   /** The settings as the instance stores them, with the reason and the note of a drain. */
@@ -22,7 +22,7 @@ interface MaintenanceChange {
 export function maintenanceAfter(
   command: SetMaintenanceCommand,
   previous: Instance['maintenance'],
-  featureLevel: number,
+  has: Capabilities,
   scope: DrainScope = 'instance',
 ): MaintenanceChange {
   const { draining, weight, reason } = command;
@@ -31,10 +31,9 @@ export function maintenanceAfter(
   const maintenance = { draining: holders.length > 0, weight: weight ?? before.weight };
   // A drain keeps its first reason. From level 9 on, a drain without a reason can get one, which makes it Consul's maintenance.
   const earlier = previous?.draining ? previous.reason : reason;
-  const why =
-    holders.includes('maintenance') && (earlier ?? (featureLevel >= extendedChecksLevel ? reason : undefined));
+  const why = holders.includes('maintenance') && (earlier ?? (has.maintenanceTakeover ? reason : undefined));
   const others = holders.filter((each) => each !== 'maintenance');
-  const bringsNote = draining && featureLevel >= causesLevel && maySetNote(command, previous, scope);
+  const bringsNote = draining && has.reasons && maySetNote(command, previous, scope);
   // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
   const keepsNote = draining === false ? others.length > 0 : maintenance.draining;
   const stored = storedMaintenance({
@@ -42,7 +41,7 @@ export function maintenanceAfter(
     reason: why || undefined,
     note: keepsNote ? (bringsNote && command.note) || previous?.note : undefined,
     drainedAtMs: maintenance.draining ? previous?.drainedAtMs : undefined,
-    holders: featureLevel >= guardLevel ? others : undefined,
+    holders: has.guardedDrains ? others : undefined,
     run: previous?.run,
     nodeRun: previous?.nodeRun,
     isNamed: previous?.isNamed,

@@ -1,9 +1,9 @@
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import { nodeInstanceKey } from '../../shared/replicated/consul/node-instance-key.ts';
 import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
+import { capabilitiesAt, firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { CommandResult, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Departure } from './drains/departures.ts';
-import { byteLimitsLevel, firstLevel, runsLevel } from './levels.ts';
 import { type RememberedRequest, type RequestLine, RequestPacker } from './request-lines.ts';
 
 export type { RememberedRequest };
@@ -33,10 +33,10 @@ export const defaultRegistryLimits: RegistryLimits = {
  */
 export const maxDrainedTombstones = 10_000;
 
-/** Such tombstones can be larger from `runsLevel` on, so their estimated memory has a limit too. */
+/** Such tombstones can keep a whole drain, so their estimated memory has a limit too. */
 export const maxDrainedBytes = 16_000_000;
 
-/** The name of a node can be long. So from `byteLimitsLevel` on, the other tombstones and the departures have limits too. */
+/** The name of a node can be long. So the other tombstones and the departures have limits too. */
 export const maxTombstoneBytes = 32_000_000;
 export const maxDepartureBytes = 8_000_000;
 
@@ -211,13 +211,12 @@ export class Tombstones {
   }
 
   /** @param onDropped is called for each drain that is lost, because too many tombstones have one */
-  forget(leaseMs: number, featureLevel = firstLevel, onDropped?: (tombstone: Tombstone) => void): void {
-    const hasByteLimits = featureLevel >= byteLimitsLevel;
-    this.#tombstones.forget(leaseMs, hasByteLimits ? maxTombstoneBytes : undefined);
-    this.#departures.forget(leaseMs, hasByteLimits ? maxDepartureBytes : undefined);
-    this.#drained.forget(leaseMs, featureLevel >= runsLevel ? maxDrainedBytes : undefined, (tombstone) => {
+  forget(leaseMs: number, has = capabilitiesAt(firstLevel), onDropped?: (tombstone: Tombstone) => void): void {
+    this.#tombstones.forget(leaseMs, has.tombstoneByteLimits ? maxTombstoneBytes : undefined);
+    this.#departures.forget(leaseMs, has.tombstoneByteLimits ? maxDepartureBytes : undefined);
+    this.#drained.forget(leaseMs, has.keptDrains ? maxDrainedBytes : undefined, (tombstone) => {
       this.clear(tombstone.name, tombstone.id);
-      if (featureLevel >= runsLevel && (tombstone.drain || tombstone.kept?.settings)) onDropped?.(tombstone);
+      if (has.keptDrains && (tombstone.drain || tombstone.kept?.settings)) onDropped?.(tombstone);
     });
   }
 }

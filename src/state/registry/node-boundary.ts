@@ -11,6 +11,7 @@ import {
   owningNodeOf,
   owningNodeOfSession,
 } from '../../shared/replicated/access/node-limits.ts';
+import { type Capabilities, capabilitiesAt, firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { KeyEntry, KeyOperation } from '../../shared/replicated/keys/keys.ts';
 import { isOnTree, isWrite } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
@@ -22,7 +23,6 @@ import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { nodeNamed } from './catalog/node-instances.ts';
 import type { InstanceDrains } from './drains/instance-drains.ts';
 import type { KeyStore } from './keys/key-store.ts';
-import { firstLevel } from './levels.ts';
 import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
@@ -31,7 +31,7 @@ import type { ReadonlyCopies } from './sources/copies.ts';
 import { type Holder, yieldsToCommand } from './yielding-previews.ts';
 
 interface State {
-  readonly position: { readonly featureLevel: number };
+  readonly position: { readonly has: Capabilities };
   readonly catalog: ReadonlyCatalog;
   readonly copies: ReadonlyCopies;
   readonly tombstones: Pick<Tombstones, 'find'>;
@@ -68,9 +68,9 @@ export function crossingToLiveNode(
   node: string,
   catalog: ReadonlyCatalog,
   sessions: ReadonlySessionTable,
-  featureLevel = firstLevel,
+  has = capabilitiesAt(firstLevel),
 ): NodeCrossing | null {
-  return firstOf(nodesChangedBy(command, catalog, sessions, featureLevel), (other) => {
+  return firstOf(nodesChangedBy(command, catalog, sessions, has), (other) => {
     if (other === undefined || other.toLowerCase() === node) return null;
     const holder = nodeNamed(catalog, other);
     const isAlive = holder && isHosted(holder.registration) && silentSince(holder) === undefined;
@@ -82,13 +82,13 @@ function nodesChangedBy(
   command: Command,
   catalog: ReadonlyCatalog,
   sessions: ReadonlySessionTable,
-  featureLevel: number,
+  has: Capabilities,
 ): (string | undefined)[] {
   const nodesOf = (each: Registration | undefined) =>
     each ? [standsForNodes(each.name) ? nodeNameOf(each) : undefined, owningNodeOf(each)] : [];
   const nodesOfListed = ({ name, id }: InstanceKey) => {
     const listed = catalog.registrationOf(name, id);
-    return yieldsToCommand(listed, command, featureLevel) ? [] : nodesOf(listed);
+    return yieldsToCommand(listed, command, has) ? [] : nodesOf(listed);
   };
   switch (command.type) {
     case 'register':
@@ -116,8 +116,7 @@ export class NodeBoundary {
 
   crossingOf(command: Command, limit: NodeLimit): NodeCrossing | null {
     const { catalog, locks, elections, position } = this.#state;
-    if (!limit.isOfToken)
-      return crossingToLiveNode(command, limit.node, catalog, locks.sessions, position.featureLevel);
+    if (!limit.isOfToken) return crossingToLiveNode(command, limit.node, catalog, locks.sessions, position.has);
     switch (command.type) {
       case 'register':
         return this.#ofRegistration(command, limit);
@@ -165,7 +164,7 @@ export class NodeBoundary {
     // An agent's ids follow from the name of its node, so nobody can block them by registering them first.
     if (isHosted(registration)) return listed && isHosted(listed) ? this.#ofInstance(listed, limit) : null;
     if (standsForNodes(name)) return { subject: 'instance', node: null };
-    const yields = (holder: Holder | undefined): boolean => yieldsToCommand(holder, command, position.featureLevel);
+    const yields = (holder: Holder | undefined): boolean => yieldsToCommand(holder, command, position.has);
     // The id stays with its node during a handover, so that the former leader can confirm that it has stopped.
     const handovers = elections.handoversOf(registration).filter((each) => !yields(each));
     const ofHandover = firstOf(handovers, ({ node }) => crossingTo(limit, 'instance', node ?? limit.node));

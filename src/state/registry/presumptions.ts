@@ -14,7 +14,7 @@ import { isExcused } from './check-states.ts';
 
 /**
  * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.
- * @param coversChecks whether the cluster has `failedChecksLevel`
+ * @param coversChecks whether the cluster has the capability `failedChecks`
  */
 export function presumptionOf(instance: InstanceHeader, coversChecks = false): Presumption | undefined {
   const { health } = conditionOf(instance);

@@ -1,6 +1,7 @@
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
+import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import type {
   AlignRostersCommand,
   ApplyOutcome,
@@ -26,7 +27,6 @@ import type { MassSilence } from './journal/cluster-journal.ts';
 import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import { attemptsLevel, emptyRostersLevel, latestLevel, rostersLevel } from './levels.ts';
 import type { BareLeases, LockChange } from './locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from './locks/claim-table.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
@@ -136,7 +136,7 @@ export class RegistryState<Reader = unknown> {
     yield* state.#catalog.tidying();
     for (const [, catalog] of state.copies.all()) yield* catalog.tidying();
     const services = Array.from(state.#catalog.allServices(), ({ name }) => name);
-    yield* state.#executor.projection.restoring(rosters, services, header.wallMs, header.format >= emptyRostersLevel);
+    yield* state.#executor.projection.restoring(rosters, services, header.wallMs, state.position.has.emptyRosters);
     state.#end(header.appliedIndex);
     RegistryState.inspect?.(state, state.#executor, 'snapshot');
     return state;
@@ -230,7 +230,7 @@ export class RegistryState<Reader = unknown> {
    * @param events the local events that have led to this state, with the oldest first
    */
   *recallingRosters(events: readonly RegistryEvent[]): Sliced<void> {
-    if (this.position.featureLevel >= rostersLevel) return;
+    if (this.position.has.storedRosters) return;
     yield* this.#executor.projection.recalling(events, this.position.wallMs);
     this.#end(this.#appliedIndex);
   }
@@ -362,7 +362,7 @@ export class RegistryState<Reader = unknown> {
       sources: this.#executor.sources.stored(),
     };
     const instances = this.#executor.copies.frozenWith(this.#catalog);
-    const rosters = header.format >= rostersLevel ? yield* this.#executor.projection.storing() : [];
+    const rosters = this.position.has.storedRosters ? yield* this.#executor.projection.storing() : [];
     // The lists of a large state take milliseconds to copy, so other work runs before the caller encodes them.
     if (slice.isOver(instances.length)) yield;
     return { header, ...sections, rosters, instances };
@@ -425,7 +425,7 @@ export class RegistryState<Reader = unknown> {
       yield this.#executor.events.splice(0);
       for (const _ of sessions.settling()) yield none;
     }
-    const isDated = isProvisional(command, step.value) && this.#executor.featureLevel >= attemptsLevel;
+    const isDated = isProvisional(command, step.value) && this.#executor.has.drainAttempts;
     const result = isDated ? { ...step.value, decidedAtIndex: index } : step.value;
     this.#end(index);
     if (requestId !== null && (isDated || isFinal(command, result))) {
@@ -437,8 +437,8 @@ export class RegistryState<Reader = unknown> {
   }
 
   #forgetOld(): void {
-    const { leaseMs, featureLevel, noteDroppedDrain } = this.#executor;
-    this.#tombstones.forget(leaseMs, featureLevel, noteDroppedDrain);
+    const { leaseMs, has, noteDroppedDrain } = this.#executor;
+    this.#tombstones.forget(leaseMs, has, noteDroppedDrain);
     this.#requests.forget(leaseMs);
     this.#executor.forgetOldJournalEntries();
     this.#executor.keys.forgetDelays(leaseMs);

@@ -6,6 +6,7 @@ import { inOneGo, longStep, type Sliced, slice } from '../../shared/base/slices.
 import type { StoredNodeInvitation } from '../../shared/replicated/access/node-invitations.ts';
 import type { StoredToken } from '../../shared/replicated/access/tokens.ts';
 import { clusterEventTypes } from '../../shared/replicated/causes/cluster-events.ts';
+import { capabilitiesAt, firstLevel, latestLevel } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, NotedMember, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Status } from '../../shared/replicated/records.ts';
@@ -20,7 +21,7 @@ import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
 import { parseKeyDeletion, parseKeyEntry, parseLockDelay, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
-import { blocksLevel, checkLevel, checksLevel, columnsLevel, firstLevel, latestLevel } from './levels.ts';
+import { checkLevel } from './levels.ts';
 import { checkedVacancy, type LeaderVacancy } from './locks/elections.ts';
 import { parseBareLease } from './locks/lease-encoding.ts';
 import { parseLostLock } from './locks/lost-locks.ts';
@@ -188,8 +189,9 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
   const counted = sectionNames.filter((name) => capture[name].length > 0 || !sections[name].isOptional);
   const counts = Object.fromEntries(counted.map((name) => [name, capture[name].length]));
   yield `${JSON.stringify({ ...header, instances: instances.length, ...counts })}\n`;
-  if (header.format >= columnsLevel) yield* linesOfColumns(instances);
-  else if (header.format >= blocksLevel) yield* blocksOf(instances);
+  const has = capabilitiesAt(header.format);
+  if (has.instanceColumns) yield* linesOfColumns(instances);
+  else if (has.instanceBlocks) yield* blocksOf(instances);
   else for (const instance of instances) yield lineOf(instanceOf(instance));
   for (const name of counted) {
     if (name === 'keys') for (const entry of capture.keys) yield `${JSON.stringify(storedEntryOf(entry))}\n`;
@@ -375,7 +377,7 @@ function parseHeader(line: string, supported: number): SnapshotHeader {
   checkCounts(header.instances, header.sessionIndex ?? 0, header.copies ?? 0);
   checkCounts(header.firstIndex ?? 0, header.keyIndex ?? 0);
   for (const name of sectionNames) checkCounts(sections[name].isOptional ? (header[name] ?? 0) : header[name]);
-  if (format >= checksLevel) checkChanges(header.changes);
+  if (capabilitiesAt(format).lastChanges) checkChanges(header.changes);
   if (header.copyChanges !== undefined) checkChanges(header.copyChanges);
   return header;
 }

@@ -1,8 +1,8 @@
 /** The rows of `command-table.ts` for tokens, and for the invitations that create tokens. */
 
 import type { Enrolment } from '../../shared/replicated/access/node-invitations.ts';
-import { limitedReadersLevel } from '../../shared/replicated/access/read-limits.ts';
 import { type Rights, rightsOf } from '../../shared/replicated/access/tokens.ts';
+import { levelFor } from '../../shared/replicated/feature-levels.ts';
 import type { NodeInvitationCommand, TokenCommand } from '../../shared/replicated/machine.ts';
 import {
   invitationId,
@@ -75,11 +75,12 @@ function checkHash(hash: string): void {
 export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type']> = {
   'create-token': {
     field: 'createToken',
-    level: 7,
+    level: levelFor.tokens,
     levelOfContent: ({ environments, read_services, backup, read_keys, write_keys, sources, node }) => {
-      if (read_services) return limitedReadersLevel;
-      if (node) return 11;
-      return environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7;
+      if (read_services) return levelFor.limitedReaders;
+      if (node) return levelFor.nodeLimits;
+      const isExtended = environments || backup || read_keys?.length || write_keys?.length || sources?.length;
+      return isExtended ? levelFor.extendedRights : levelFor.tokens;
     },
     toWire: ({ name, hash, validMs, ...rights }) => tokenToWire(name, hash, rights, validMs ?? 0),
     fromWire: (token, requested) => ({
@@ -97,8 +98,8 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   },
   'update-token': {
     field: 'updateToken',
-    level: 11,
-    levelOfContent: ({ read_services }) => (read_services ? limitedReadersLevel : 11),
+    level: levelFor.tokenUpdates,
+    levelOfContent: ({ read_services }) => (read_services ? levelFor.limitedReaders : levelFor.tokenUpdates),
     toWire: ({ name, hash, updates, ...rights }) => ({ token: tokenToWire(name, hash, rights, 0), updates }),
     fromWire: ({ token, updates }, requested) => ({
       type: 'update-token',
@@ -112,14 +113,14 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   },
   'delete-token': {
     field: 'deleteToken',
-    level: 7,
+    level: levelFor.tokens,
     toWire: ({ name }) => ({ name }),
     fromWire: ({ name }, requested) => ({ type: 'delete-token', name, ...requested }),
     check: ({ name }) => tokenName.parse(name),
   },
   'note-token-use': {
     field: 'noteTokenUse',
-    level: 7,
+    level: levelFor.tokens,
     toWire: ({ hashes }) => ({ hashes }),
     fromWire: ({ hashes }) => ({ type: 'note-token-use', hashes }),
     check({ hashes }) {
@@ -128,8 +129,8 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   },
   'invite-nodes': {
     field: 'inviteNodes',
-    level: 11,
-    levelOfContent: ({ read_services }) => (read_services ? limitedReadersLevel : 11),
+    level: levelFor.nodeInvitations,
+    levelOfContent: ({ read_services }) => (read_services ? levelFor.limitedReaders : levelFor.nodeInvitations),
     toWire: ({ nodes, hash, validMs, uses, ca = '', creatorHash = '', secrets, ...rights }) => ({
       offer: tokenToWire(nodes, hash, rights, validMs),
       uses,
@@ -158,14 +159,14 @@ export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type
   },
   'revoke-node-invitation': {
     field: 'revokeNodeInvitation',
-    level: 11,
+    level: levelFor.nodeInvitations,
     toWire: ({ id }) => ({ id }),
     fromWire: ({ id }) => ({ type: 'revoke-node-invitation', id }),
     check: ({ id }) => invitationId.parse(id),
   },
   'enrol-node': {
     field: 'enrolNode',
-    level: 11,
+    level: levelFor.nodeInvitations,
     toWire: ({ invitation, node, name, hash }) => ({ invitation, node, name, hash }),
     fromWire: ({ invitation, node, name, hash }, requested) => ({
       type: 'enrol-node',

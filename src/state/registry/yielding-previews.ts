@@ -5,6 +5,7 @@
 
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import { displacesPreview, type EnvironmentRefusal } from '../../shared/replicated/environment-refusals.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { RegistrationHeader } from '../../shared/replicated/instance-header.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
 import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
@@ -12,9 +13,6 @@ import type { InstanceKey } from '../../shared/replicated/queries/catalog-querie
 import type { Elections } from './locks/elections.ts';
 import type { Tombstones } from './memories.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
-
-/** This feature level stops a preview from keeping the id of another environment, and from holding up a node's drain. */
-export const yieldingPreviewsLevel = 15;
 
 /** The history gives this reason for the removal of a preview's instance that has lost its id. */
 export const lostIdReason = 'an instance outside the previews was registered with the same id';
@@ -25,25 +23,25 @@ export type Holder = Pick<RegistrationHeader, 'metadata'>;
 type Claimant = InstanceKey & Holder;
 
 /** Whether the holder of an id belongs to a preview, and must give the id up without any right of the claimant on it. */
-export function yieldsTo(holder: Holder | undefined, { name, metadata }: Claimant, featureLevel: number): boolean {
-  if (!holder || featureLevel < yieldingPreviewsLevel) return false;
+export function yieldsTo(holder: Holder | undefined, { name, metadata }: Claimant, has: Capabilities): boolean {
+  if (!holder || !has.yieldingPreviews) return false;
   // The name of a node has its own rules, which no environment may bypass.
   return displacesPreview(holder.metadata.environment, metadata.environment) && !standsForNodes(name);
 }
 
 /** Works like `yieldsTo`. Only a registration claims an id, so a holder yields to no update and to no other command. */
-export function yieldsToCommand(holder: Holder | undefined, command: Command, featureLevel: number): boolean {
+export function yieldsToCommand(holder: Holder | undefined, command: Command, has: Capabilities): boolean {
   const isClaim = command.type === 'register' && command.updatesRevision === undefined;
-  return isClaim && yieldsTo(holder, command.registration, featureLevel);
+  return isClaim && yieldsTo(holder, command.registration, has);
 }
 
 /** Whether an instance belongs to a preview, and so must not hold up the drain of its node. */
-export function yieldsToNode({ name, metadata }: Claimant, featureLevel: number): boolean {
-  return featureLevel >= yieldingPreviewsLevel && isPreview(metadata.environment) && !standsForNodes(name);
+export function yieldsToNode({ name, metadata }: Claimant, has: Capabilities): boolean {
+  return has.yieldingPreviews && isPreview(metadata.environment) && !standsForNodes(name);
 }
 
 interface UnlistedHolders {
-  readonly featureLevel: number;
+  readonly has: Capabilities;
   readonly copies: Pick<ReadonlyCopies, 'find'>;
   readonly elections: Pick<Elections, 'handoversOf'>;
 }
@@ -54,10 +52,10 @@ interface UnlistedHolders {
  */
 export function refusalOfReservedId(
   { name, id, metadata }: Claimant,
-  { featureLevel, copies, elections }: UnlistedHolders,
+  { has, copies, elections }: UnlistedHolders,
   tombstones: Pick<Tombstones, 'find'>,
 ): EnvironmentRefusal | null {
-  if (featureLevel < yieldingPreviewsLevel || !isPreview(metadata.environment)) return null;
+  if (!has.yieldingPreviews || !isPreview(metadata.environment)) return null;
   const tombstone = tombstones.find(name, id);
   const holders = [
     tombstone?.drain ?? tombstone?.kept,

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { encodeSnapshotFile } from '../../../src/consensus/storage/snapshot-file.ts';
 import { readBackup, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
 test.each([

@@ -5,8 +5,8 @@ import type { ProbeResult } from '../../../src/shared/model/checks/probe-results
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
 import type { Check, CheckBody, CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { sealed } from '../../../src/shared/replicated/validation/validation.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';
 import { testContext } from '../test-context.ts';

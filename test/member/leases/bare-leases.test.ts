@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { locksLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
 import { lockStep } from '../../state/registry/locks/lock-driver.ts';
 import { LeaseWorld, tickMs } from './lease-world.ts';
@@ -8,7 +8,7 @@ let world: LeaseWorld;
 
 beforeEach(() => {
   world = new LeaseWorld();
-  world.append({ type: 'raise-level', featureLevel: locksLevel });
+  world.append({ type: 'raise-level', featureLevel: levelFor.locks });
 });
 
 const createSession = (lifeMs: number | null = 20_000) =>

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import { nodeInstanceKey } from '../../../src/shared/replicated/consul/node-instance-key.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
-import { furtherEnvironmentsLevel, massSilenceLevel } from '../../../src/state/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
 import { lockStep } from '../../state/registry/locks/lock-driver.ts';
@@ -14,7 +14,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) 
 class Hosts extends LeaseWorld {
   readonly #leases: { readonly host: number; readonly leaseId: number }[] = [];
 
-  constructor(graceSeconds: number, count = 6, featureLevel = massSilenceLevel) {
+  constructor(graceSeconds: number, count = 6, featureLevel = levelFor.massSilence) {
     super(graceSeconds);
     this.append({ type: 'raise-level', featureLevel });
     for (const host of upTo(count)) this.add(host, { ...registration('svc', `i${host}`), candidate: true });
@@ -84,7 +84,7 @@ test.each([
 });
 
 test('a cluster at an earlier feature level knows no mass silence', () => {
-  const hosts = new Hosts(600, 6, massSilenceLevel - 1);
+  const hosts = new Hosts(600, 6, levelFor.massSilence - 1);
   hosts.hear([], 31);
   expect([hosts.states(), hosts.silences]).toEqual([{ unhealthy: 6 }, []]);
 });
@@ -202,7 +202,7 @@ describe.each([false, true])('under a leader that is elected just after a lock e
 
 test('the end of a large preview is no mass silence, but a preview shares one with other hosts', () => {
   const silencesWhile = (heard: readonly number[]) => {
-    const hosts = new Hosts(300, 1, furtherEnvironmentsLevel);
+    const hosts = new Hosts(300, 1, levelFor.furtherEnvironments);
     for (const host of upTo(6))
       hosts.add(host + 1, registration('web', `i${host}`, { environment: 'pr-1-on-staging' }));
     hosts.hear(heard, 35);

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { sourcesLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../../state/registry/sources/source-commands.ts';
 import { LeaseWorld } from './lease-world.ts';
 
 test('a source ages by the lease clock, across an outage and a change of the leader', () => {
   const world = new LeaseWorld();
-  world.append({ type: 'raise-level', featureLevel: sourcesLevel });
+  world.append({ type: 'raise-level', featureLevel: levelFor.sources });
   world.append(opening('prod', { times: { takeover_after: 5, unknown_after: 100, remove_after: 200 } }));
   const leaseId = captureOf(world.state).sources[0]?.holder?.leaseId ?? 0;
   world.append(changing('prod', leaseId, { puts: [putOf('prod', 'a', { name: 'svc' })], inSync: true }));

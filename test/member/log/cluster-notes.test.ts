@@ -3,7 +3,7 @@ import type { HistoryQuery } from '../../../src/shared/model/history.ts';
 import type { AnyWatchEvent } from '../../../src/shared/model/results.ts';
 import type { ClusterWatchQuery } from '../../../src/shared/model/service.ts';
 import type { ClusterEvent } from '../../../src/shared/replicated/causes/cluster-events.ts';
-import { causesLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -168,7 +168,7 @@ test('only a long poll that asks for the events ends with one', async () => {
 });
 
 test('until the last member is upgraded, writes succeed without their reasons, and no event is recorded', async () => {
-  cluster.settingsOf.set('c', { featureLevel: causesLevel - 1 });
+  cluster.settingsOf.set('c', { featureLevel: levelFor.reasons - 1 });
   await start();
   const reasons = async () => {
     await register('one');
@@ -183,7 +183,7 @@ test('until the last member is upgraded, writes succeed without their reasons, a
   await done(cluster.stop('c'));
   cluster.settingsOf.delete('c');
   await start('c');
-  await clock.until(() => cluster.member('a').featureLevel >= causesLevel, 'the new level');
+  await clock.until(() => cluster.member('a').featureLevel >= levelFor.reasons, 'the new level');
   expect(await reasons()).toEqual(['exit code 7', 'kernel update']);
   await clock.pass(1_100);
   expect((await types()).filter((type) => type !== 'leader_changed')).toEqual([]);

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { latestLevel, memberRolesLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -52,13 +52,13 @@ test('the level rises when the last member was upgraded, and not while it is sto
 });
 
 test('a member that lost its data during the upgrade does not prevent the level that it needs to rejoin', async () => {
-  await start(memberRolesLevel - 1, ...ids);
+  await start(levelFor.memberRoles - 1, ...ids);
   await write(1);
   await done(cluster.stop());
   cluster.disks.set('c', new MemoryDisk());
   cluster.settingsOf.set('c', { rejoins: true });
-  await start(memberRolesLevel, ...ids);
-  await haveLevel(memberRolesLevel);
+  await start(levelFor.memberRoles, ...ids);
+  await haveLevel(levelFor.memberRoles);
 });
 
 test('a member whose release is too old for the log stops, explains what to do, and continues after the upgrade', async () => {

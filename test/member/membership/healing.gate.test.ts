@@ -5,7 +5,7 @@ import { decodeMember, encodeMember, format, memberPath } from '../../../src/con
 import { decodeBatch, encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
 import type { Introduction, PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { MembershipKeeper, memberRoleOf } from '../../../src/member/membership/membership-keeper.ts';
-import { memberRolesLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { membership } from '../../consensus/raft/harness/fixtures.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
@@ -49,7 +49,7 @@ function leading(...joining: readonly JoinedMember[]) {
     propose: () => void lastIndex++,
   });
   vi.spyOn(context.state.position, 'featureLevel', 'get').mockImplementation(
-    () => memberRolesLevel - (state.hasRoles ? 0 : 1),
+    () => levelFor.memberRoles - (state.hasRoles ? 0 : 1),
   );
   const keeper = new MembershipKeeper(context, {
     reports: testReports({ replacedBy: (id) => replaces.get(id) ?? '' }),

@@ -8,7 +8,7 @@ import {
   memberRoleOf,
   uselessReplacement,
 } from '../../../src/member/membership/membership-keeper.ts';
-import { memberRolesLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { testContext, testReports } from '../test-context.ts';
 
 /** The keeper of the leader `a`. The other voters have the whole log, unless `peers` says otherwise. */
@@ -30,7 +30,7 @@ function leading(
   const propose = vi.fn();
   const context = testContext({ raft: core, propose });
   const { logger } = context.facilities;
-  vi.spyOn(context.state.position, 'featureLevel', 'get').mockReturnValue(memberRolesLevel);
+  vi.spyOn(context.state.position, 'featureLevel', 'get').mockReturnValue(levelFor.memberRoles);
   const keeper = new MembershipKeeper(context, {
     reports: testReports(reports),
     founding: { founders },

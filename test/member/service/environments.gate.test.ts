@@ -3,9 +3,10 @@ import type { LocalRegistry } from '../../../src/member/service/local-registry.t
 import { rightsText } from '../../../src/shared/model/access/token-service.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceCommand } from '../../../src/shared/replicated/machine.ts';
 import { parseTokenRequest } from '../../../src/shared/replicated/validation/token-request.ts';
-import { latestLevel, levelOf } from '../../../src/state/registry/levels.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
 import { RegistryWorld } from '../registry-world.ts';
 
 const key = { name: 'svc', id: 'one' };

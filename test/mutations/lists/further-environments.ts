@@ -41,7 +41,7 @@ export const furtherEnvironmentMutations: readonly Mutation[] = [
     problem: null,
     title: 'The stored instances with prod in their Meta move to production one by one',
     file: 'src/state/registry/command-executor.ts',
-    search: 'if (reaches(storedProductionLevel))',
+    search: 'if (this.has.storedProduction && !had.storedProduction)',
     replacement: 'if (false)',
     caughtBy: [{ test: 'test/state/registry/stored-production.test.ts', named: 'move in one entry' }],
   },

@@ -8,7 +8,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
     problem: null,
     title: 'A token gets a limit that a member of an earlier release would ignore',
     file: 'src/state/registry/token-rows.ts',
-    search: 'if (read_services) return limitedReadersLevel;',
+    search: 'if (read_services) return levelFor.limitedReaders;',
     replacement: '',
     caughtBy: caughtIn('tokens'),
   },

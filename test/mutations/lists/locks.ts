@@ -17,10 +17,10 @@ export const lockMutations: readonly Mutation[] = [
     problem: null,
     title: 'A lock is lost when another member becomes the leader',
     file: 'src/state/registry/command-executor.ts',
-    search: 'if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) {',
+    search: 'if (this.term === 0 && this.entryIndex > 1 && this.has.locks) {',
     replacement: `for (const { leaseId, renewedIndex } of coldStart || this.locks.isPaused ? [] : this.locks.leases.all())
       yield* this.locks.expiring({ leaseId, heartbeatIndex: renewedIndex, to: 'removed' });
-    if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) {`,
+    if (this.term === 0 && this.entryIndex > 1 && this.has.locks) {`,
     caughtBy: [simulator],
   },
   {

@@ -122,8 +122,8 @@ export const restartMutations: readonly Mutation[] = [
     problem: null,
     title: 'A reboot ends its drain without a proof',
     file: 'src/state/registry/drains/hosted-drains.ts',
-    search: '!stored || featureLevel < runsLevel',
-    replacement: '!stored || featureLevel > 0',
+    search: '!stored || !has.restartRuns',
+    replacement: '!stored || has.instances',
     caughtBy: story('reboot'),
   },
   {

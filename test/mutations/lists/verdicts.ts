@@ -126,8 +126,8 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'A roster loses its failures at a restart during an upgrade',
     file: 'src/state/registry/registry-state.ts',
-    search: 'if (this.position.featureLevel >= rostersLevel) return;',
-    replacement: 'if (this.position.featureLevel > 0) return;',
+    search: 'if (this.position.has.storedRosters) return;',
+    replacement: 'if (this.position.has.instances) return;',
     caughtBy: [{ test: 'test/projections/roster/members.test.ts' }],
   },
   {

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { contentOf } from '../../harness/released-data.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import type * as Rest from '../../../src/client/index.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { AssertionFailure, Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { latestReleasedLevel } from '../../harness/released-programs.ts';

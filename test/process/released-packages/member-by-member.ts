@@ -11,7 +11,7 @@ import type * as Grpc from '../../../src/client/grpc/index.ts';
 import type * as Rest from '../../../src/client/index.ts';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { version } from '../../../src/shared/base/runtime/version.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';

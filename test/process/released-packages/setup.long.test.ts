@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { version } from '../../../src/shared/base/runtime/version.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { fastProgram } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { canRunAsNobody, Machine } from '../setup/machine.ts';

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../../src/member/backup/backup-files.ts';
 import { restoringState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../../harness/cluster.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { decodeCapture } from '../../harness/machine-driver.ts';

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundle } from '../../../scripts/bundle.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { projectDirectory } from '../../harness/python.ts';
 
 export const nextVersion = '99.0.0';
@@ -15,7 +15,7 @@ type Change = readonly [quoted: string, replacement: string];
  */
 const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/shared/base/runtime/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
-  'src/state/registry/levels.ts': [['\n];', "'notes'$&"]],
+  'src/shared/replicated/feature-levels.ts': [['export const levelFor = {', `$& notes: ${latestLevel + 1},`]],
   'proto/internal/command.proto': [
     ['oneof body {', '$& AddNote add_note = 100;'],
     ['message OpenTerm {', 'message AddNote { string note = 1; } $& string note = 100;'],
@@ -29,11 +29,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ['} = opening;\n  return {', '$& note: opening.note,'],
   ],
   'src/member/membership/level-keeper.ts': [
-    ['import { firstLevel,', '$& latestLevel,'],
-    [
-      'export class LevelKeeper {',
-      '$& get hasNotes() { return this.#context.state.position.featureLevel === latestLevel; }',
-    ],
+    ['export class LevelKeeper {', '$& get hasNotes() { return this.#context.state.position.has.notes; }'],
     ['const { next } = this;', "$& if (this.hasNotes) this.#context.propose({ type: 'add-note', note: 'command' });"],
   ],
   'src/member/log/proposals.ts': [

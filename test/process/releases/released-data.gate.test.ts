@@ -6,7 +6,7 @@ import { bundle } from '../../../scripts/bundle.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { restoreBackup } from '../../../src/member/backup/backup-files.ts';
 import type { HistoryPage } from '../../../src/shared/model/history.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { runPython } from '../../harness/python.ts';
 import { contentOf, releasedData } from '../../harness/released-data.ts';

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { version } from '../../../src/shared/base/runtime/version.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret } from '../../harness/cluster.ts';
 import { runPython } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';

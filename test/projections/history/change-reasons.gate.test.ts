@@ -5,9 +5,9 @@ import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
 import type { CheckBody, CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
 import { conditionOf } from '../../../src/shared/replicated/conditions.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command, RegistryEvent, SetMaintenanceCommand } from '../../../src/shared/replicated/machine.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
-import { causesLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver, registration, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 
 class World {
@@ -15,7 +15,7 @@ class World {
   events: RegistryEvent[] = [];
 
   constructor() {
-    this.apply({ type: 'open-term', term: 1, coldStart: true, featureLevel: causesLevel });
+    this.apply({ type: 'open-term', term: 1, coldStart: true, featureLevel: levelFor.reasons });
   }
 
   apply(command: Command): void {

@@ -4,8 +4,8 @@ import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { watchResponseBytes } from '../../../src/server/api/grpc/change-bytes.ts';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { toWatchResponse } from '../../../src/shared/grpc-messages/watch-messages.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
-import { blocksLevel } from '../../../src/state/registry/levels.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 /** Returns a registration, a restart of the cluster, a heartbeat, a drain, a new version and a removal of two instances. */
@@ -42,7 +42,7 @@ test('a compact page has the same events, and each registration once in an event
 
 test('a page with a block has the same events, and equal metadata once', () => {
   const events = someEvents();
-  const page = encodePage(events, blocksLevel);
+  const page = encodePage(events, levelFor.instanceBlocks);
   expect(decodeEvents(page)).toEqual(events);
   expect(page.split('the first text')).toHaveLength(2);
   // The events of 'b' use metadata that is stored with a skipped event of 'a'.

@@ -12,10 +12,10 @@ import { isKept } from '../../../src/projections/history/omitted-events.ts';
 import { explain } from '../../../src/projections/views/why/index.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
+import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { ApplyOutcome, Command, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { type Change, eventsOf } from '../../../src/state/registry/catalog/status-runs.ts';
-import { latestLevel, massRecordLevel } from '../../../src/state/registry/levels.ts';
 import { entry, MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { changing, opening, putOf } from '../../state/registry/sources/source-commands.ts';
@@ -177,7 +177,7 @@ const outline = (events: readonly RegistryEvent[]): string[] =>
 describe('the history on disk keeps every event', () => {
   test.each<[string, Options]>([
     ['of a smaller cluster', { massRestartInstances: 31 }],
-    ['below the feature level', { featureLevel: massRecordLevel - 1 }],
+    ['below the feature level', { featureLevel: levelFor.massRestartRecords - 1 }],
     ['for which the memory has no room', { limits: { omittedBytes: 0 } }],
   ])('%s', async (_, options) => {
     const fleet = await Fleet.start(10, options);

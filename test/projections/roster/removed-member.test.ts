@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { memberInstance } from '../../../src/member/context/members-service.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { ids, MemoryCluster } from '../../member/memory-cluster.ts';
 

@@ -49,6 +49,7 @@ import {
 import { parseNodeMaintenance } from '../../../src/shared/replicated/drains/node-request.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import type { ExpectationResult } from '../../../src/shared/replicated/expectation.ts';
+import { capabilitiesAt } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { defaultWeight, HealthyFirst, shownOf } from '../../../src/shared/replicated/maintenance.ts';
 import type { CatalogQuery, InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
@@ -418,6 +419,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const moment = {
       term: 1,
       featureLevel: 1,
+      has: capabilitiesAt(1),
       revision: this.#revision,
       foundingRevision: 0,
       wallMs: nowMs,

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import type { StoredMaintenance } from '../../../src/shared/replicated/maintenance.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
@@ -11,7 +12,6 @@ import {
 } from '../../../src/shared/replicated/stored/logged-registration.ts';
 import { BlockDecoder, BlockEncoder } from '../../../src/state/instance-encoding/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../../src/state/instance-encoding/instance-lines.ts';
-import { blocksLevel } from '../../../src/state/registry/levels.ts';
 import {
   bytesOf,
   captureOf,
@@ -109,7 +109,7 @@ test('a snapshot has blocks only from their feature level on', () => {
     machine.apply({ type: 'raise-level', featureLevel }, '');
     return bytesOf({ ...captureOf(machine.state), requests: [] });
   };
-  const [lines, blocks] = [snapshotAt(blocksLevel - 1), snapshotAt(blocksLevel)];
+  const [lines, blocks] = [snapshotAt(levelFor.instanceBlocks - 1), snapshotAt(levelFor.instanceBlocks)];
   const instances = instancesIn(captureOf(machine.state));
   expect(lines.toString()).toContain(instances.map((instance) => lineOf(instance)).join(''));
   expect(blocks.toString().split('shared')).toHaveLength(2);

@@ -4,18 +4,14 @@ import { toRegistration } from '../../../src/shared/consul/mapping.ts';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
 import { conditionOf } from '../../../src/shared/replicated/conditions.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { CheckReport } from '../../../src/shared/replicated/machine.ts';
 import { sealed } from '../../../src/shared/replicated/validation/validation.ts';
 import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { deadline } from '../../../src/state/registry/leases.ts';
-import {
-  checksLevel,
-  extendedChecksLevel,
-  failedChecksLevel,
-  levelOf,
-  withChecksOfLevel,
-} from '../../../src/state/registry/levels.ts';
+import { withChecksOfLevel } from '../../../src/state/registry/legacy/older-checks.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from '../../harness/machine-driver.ts';
 
 const never = Number.POSITIVE_INFINITY;
@@ -33,7 +29,7 @@ function ofConsul(service: object) {
 }
 
 class Machine extends MachineDriver {
-  constructor(featureLevel = checksLevel) {
+  constructor(featureLevel = levelFor.checks) {
     super();
     this.openTerm(1, false);
     this.apply({ type: 'raise-level', featureLevel }, '');
@@ -184,8 +180,8 @@ test('after a cold start, checks are unknown, and a permanent instance without a
 });
 
 test.each([
-  [checksLevel, 'unknown'],
-  [extendedChecksLevel, 'unchecked'],
+  [levelFor.checks, 'unknown'],
+  [levelFor.extendedChecks, 'unchecked'],
 ])(
   'after a cold start at level %i, an instance with a critical check is unknown, and gets the traffic of %s',
   (level, health) => {
@@ -210,14 +206,14 @@ test.each([
   const withOptions = (options: object) =>
     stored({ checks: [{ type: 'ttl' }, { type: 'http', timeout: 10, ...options }] });
   const registration = withOptions(option);
-  expect(levelOf({ type: 'register', registration, validateDependencies: false })).toBe(extendedChecksLevel);
-  expect(withChecksOfLevel(registration, extendedChecksLevel)).toBe(registration);
-  expect(JSON.stringify(withChecksOfLevel(registration, checksLevel))).toBe(JSON.stringify(withOptions({})));
+  expect(levelOf({ type: 'register', registration, validateDependencies: false })).toBe(levelFor.extendedChecks);
+  expect(withChecksOfLevel(registration, levelFor.extendedChecks)).toBe(registration);
+  expect(JSON.stringify(withChecksOfLevel(registration, levelFor.checks))).toBe(JSON.stringify(withOptions({})));
 });
 
 test.each([
-  [checksLevel, undefined],
-  [extendedChecksLevel, 'repair'],
+  [levelFor.checks, undefined],
+  [levelFor.extendedChecks, 'repair'],
 ])("at level %i, Consul's maintenance gives an instance that drains already the reason %s", (level, reason) => {
   const machine = new Machine(level);
   const { name, id, lease_id: lease } = machine.add(ofConsul({}));
@@ -273,16 +269,16 @@ test('the leader takes checks only at their feature level, and only complete one
     stored({ permanent: true }),
     ofConsul({ Check: { HTTP: 'http://a:b@10.0.0.1', Interval: '10s' } }),
   ];
-  expect(all.map((each) => levelOf(decode(each)))).toEqual(all.map(() => checksLevel));
+  expect(all.map((each) => levelOf(decode(each)))).toEqual(all.map(() => levelFor.checks));
   expect(() => decode({ ...checked, origin: undefined })).toThrow('incomplete');
   expect(() => decode({ ...checked, checks: [{ type: 'tcp' }] as never })).toThrow('incomplete');
 });
 
 test.each([
-  [failedChecksLevel, 'critical', 'unchecked'],
-  [failedChecksLevel, 'unknown', 'unchecked'],
-  [failedChecksLevel, 'passing', 'unknown'],
-  [failedChecksLevel - 1, 'critical', 'unknown'],
+  [levelFor.failedChecks, 'critical', 'unchecked'],
+  [levelFor.failedChecks, 'unknown', 'unchecked'],
+  [levelFor.failedChecks, 'passing', 'unknown'],
+  [levelFor.failedChecks - 1, 'critical', 'unknown'],
 ] as const)('at level %i, an instance whose check was %s is %s at a new address', (level, result, health) => {
   const machine = new Machine(level);
   const addAt = (REST: string) => machine.add(stored({ interfaces: { REST }, checks: [{ type: 'http' }] })).lease_id;

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { OpenTermCommand } from '../../../src/shared/replicated/machine.ts';
 import { clusterJournalLimits } from '../../../src/state/registry/journal/cluster-journal.ts';
-import { causesLevel } from '../../../src/state/registry/levels.ts';
 import { bytesOf, captureOf, MachineDriver } from '../../harness/machine-driver.ts';
 
 const voters = (...ids: string[]) => ids.map((id) => ({ id, role: 'voter', generation: 0 }));
 
-function founded(featureLevel = causesLevel) {
+function founded(featureLevel = levelFor.reasons) {
   const machine = new MachineDriver();
   let term = 0;
   const open = (fields: Partial<OpenTermCommand> = {}) =>
@@ -21,7 +21,7 @@ test('the founding is neither a restart nor a change of the members', () => {
 });
 
 test('below its feature level, the journal leaves no trace in a snapshot', () => {
-  const { machine, open, texts } = founded(causesLevel - 1);
+  const { machine, open, texts } = founded(levelFor.reasons - 1);
   open({ coldStart: true });
   expect(texts()).toEqual([]);
   expect(bytesOf(captureOf(machine.state)).toString()).not.toMatch(/members|clusterEvents/);

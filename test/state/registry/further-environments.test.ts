@@ -2,9 +2,10 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { findingServiceStates } from '../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
-import { furtherEnvironmentsLevel, levelOf } from '../../../src/state/registry/levels.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { bytesOf, captureOf, hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
@@ -193,10 +194,10 @@ test('each command that stores a further environment needs its feature level', (
     { type: 'update-token', ...rights, updates: 0, environments: ['staging', pattern] },
   ];
   for (const command of [...commandsIn(separate), ...commandsIn(preview, 'pr-*-on-staging')])
-    expect(levelOf(command), command.type).toBe(furtherEnvironmentsLevel);
+    expect(levelOf(command), command.type).toBe(levelFor.furtherEnvironments);
   // A JWT rule with a pattern must not lock its callers out of staging during an upgrade.
   for (const command of [...commandsIn('staging'), { ...registering('staging'), within: ['staging', 'staging-*'] }])
-    expect(levelOf(command), command.type).toBeLessThan(furtherEnvironmentsLevel);
+    expect(levelOf(command), command.type).toBeLessThan(levelFor.furtherEnvironments);
 });
 
 test('previews that come and go leave nothing in the state, the snapshot or the metrics', () => {

@@ -1,15 +1,16 @@
 import { expect, test } from 'vitest';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { fields, levelOfCheckField } from '../../../src/shared/replicated/stored/fields.ts';
 import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
-import { latestLevel, levelOf } from '../../../src/state/registry/levels.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
 import { optionalSamples, plainSample } from '../../fields/samples.ts';
 
 /**
  * What each feature level stores. Never change a level that is released: members of that release would stop at the new
- * command or field. Add a level to `featureLevels` in `src/state/registry/levels.ts`, and a row here.
+ * command or field. Add a capability with a new level in `src/shared/replicated/feature-levels.ts`, and a row here.
  */
 const contents: Readonly<Record<number, string>> = {
   4: `register heartbeats deregister expire open-term advance-clock raise-level .name .id .version .interfaces .metadata .ttl
@@ -28,7 +29,7 @@ const contents: Readonly<Record<number, string>> = {
   15: '',
 };
 
-test('every command and field has the feature level that introduced it (src/state/registry/levels.ts)', () => {
+test('every command and field has the feature level that introduced it (src/shared/replicated/feature-levels.ts)', () => {
   const declared = [
     ...commandTypes.map((type) => [type, rowOf(type).level]),
     ...Object.entries(fields).map(([name, { level }]) => [`.${name}`, level]),
@@ -39,9 +40,7 @@ test('every command and field has the feature level that introduced it (src/stat
   );
   const advice = 'A new command or field needs a level that is not released yet, and an entry in this test';
   expect(Object.fromEntries(declared), advice).toEqual(Object.fromEntries(known));
-  expect(latestLevel, 'featureLevels must have the same levels as this test').toBe(
-    Number(Object.keys(contents).at(-1)),
-  );
+  expect(latestLevel, 'levelFor must have the same levels as this test').toBe(Number(Object.keys(contents).at(-1)));
 });
 
 test('a registration needs the level of its newest field, and none for a field with its default', () => {

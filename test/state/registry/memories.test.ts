@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { memoryBudget } from '../../../src/shared/base/runtime/memory-budget.ts';
 import { maxReasonCharacters } from '../../../src/shared/replicated/causes/reasons.ts';
+import { capabilitiesAt } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Tombstone } from '../../../src/shared/replicated/machine.ts';
 import { maxIdCharacters, maxNameCharacters } from '../../../src/shared/replicated/validation/registration-schemas.ts';
 import {
@@ -69,7 +70,7 @@ test.each([
     const departure = { name: 'svc', id: removal.id, metadata: {}, leaseId: i, lifeMs: 0, atLeaseMs: 0 };
     tombstones.addDeparture({ ...departure, node: nodeOf(maxDepartureBytes / 2 + 100_000) });
   }
-  tombstones.forget(0, featureLevel);
+  tombstones.forget(0, capabilitiesAt(featureLevel));
   for (const list of [tombstones.all(), tombstones.departures()]) {
     expect(list.length / kept).toBeCloseTo(1, 1);
     expect(list.at(-1)?.id).toBe('i-1999');

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { levelOf, nodeLimitsLevel } from '../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
 import { entry, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
 const on = (node: string) => ({ onNode: { node, isOfToken: true } });
@@ -7,7 +8,7 @@ const on = (node: string) => ({ onNode: { node, isOfToken: true } });
 test('a snapshot keeps the nodes of claims and of removed leaders, and the refusals that they have caused', () => {
   const machine = new MachineDriver();
   machine.openTerm(1, false);
-  machine.apply({ type: 'raise-level', featureLevel: nodeLimitsLevel });
+  machine.apply({ type: 'raise-level', featureLevel: levelFor.nodeLimits });
   const claim = { name: 'pg', claimId: 'a'.repeat(16), owner: 'a', ttl: 60, queue: true, maxBytes: 1e6 };
   machine.apply({ type: 'claim-lock', ...claim, ...on('db-1') });
   const leader = {

@@ -5,6 +5,7 @@ import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
 import type { CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
 import { conditionOf, conditionOfRecord } from '../../../src/shared/replicated/conditions.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { agentService, nodeKey } from '../../../src/shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
@@ -12,7 +13,6 @@ import type { ChangeSourceCommand } from '../../../src/shared/replicated/sources
 import { defaultSourceTimes } from '../../../src/shared/replicated/sources/sources.ts';
 import { newRecord } from '../../../src/state/registry/catalog/views.ts';
 import { deadline } from '../../../src/state/registry/leases.ts';
-import { massSilenceLevel, presumptionLevel } from '../../../src/state/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../../src/state/registry/sources/source-table.ts';
 import {
   bytesOf,
@@ -36,7 +36,7 @@ function found(featureLevel: number): void {
   machine.apply({ type: 'raise-level', featureLevel });
 }
 
-beforeEach(() => found(presumptionLevel));
+beforeEach(() => found(levelFor.presumptions));
 
 const listed = (id: string) =>
   (machine.state.catalog.find('billing', id) ?? machine.state.copies.find('billing', id)) as Instance;
@@ -121,7 +121,7 @@ describe('an instance with heartbeats', () => {
   });
 
   test('is not presumed below the feature level', () => {
-    found(presumptionLevel - 1);
+    found(levelFor.presumptions - 1);
     register('a');
     coldStart();
     expect(shown('a')).toBe('unknown unknown');
@@ -152,7 +152,7 @@ describe.each([
   ['heartbeats', 'unknown unhealthy'],
   ['a probe', 'unknown unchecked'],
 ])('an instance with %s whose node loses a lock', (kind, doubted) => {
-  beforeEach(() => found(massSilenceLevel));
+  beforeEach(() => found(levelFor.massSilence));
 
   function observe(id: string): void {
     const { leaseId, checks } = listed(id);

@@ -1,6 +1,6 @@
 import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { entry, registration } from '../../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { emptyState, type ProjectedState, restoringState } from '../../../src/projections/roster/projected-state.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Catalog } from '../../../src/state/registry/catalog/catalog.ts';
-import { latestLevel } from '../../../src/state/registry/levels.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../../src/state/registry/snapshot.ts';
 import {
   bytesOf,

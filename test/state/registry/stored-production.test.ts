@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { parseService } from '../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../src/shared/consul/mapping.ts';
+import { capabilitiesAt, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
-import { storedProductionLevel } from '../../../src/state/registry/levels.ts';
-import { keptWithStored } from '../../../src/state/registry/stored-production.ts';
+import { keptWithStored } from '../../../src/state/registry/legacy/stored-production.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
@@ -33,8 +33,8 @@ test('the stored instances with prod move in one entry, keep their leases, and r
   const { machine, raise } = upgrading();
   const leases = () => Array.from(machine.state.catalog.all(), ({ leaseId }) => leaseId);
   const before = leases();
-  expect(raise(storedProductionLevel - 1)).toEqual([]);
-  const moved = raise(storedProductionLevel).map(({ type, instance: { registration } }) => [
+  expect(raise(levelFor.storedProduction - 1)).toEqual([]);
+  const moved = raise(levelFor.storedProduction).map(({ type, instance: { registration } }) => [
     type,
     registration.id,
     registration.metadata,
@@ -43,18 +43,18 @@ test('the stored instances with prod move in one entry, keep their leases, and r
   expect(leases()).toEqual(before);
   expect((await machine.why('db')).verdict).toMatchObject({ state: 'up', serving: 3, environment: 'production' });
   expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
-  expect(raise(storedProductionLevel)).toEqual([]);
+  expect(raise(levelFor.storedProduction)).toEqual([]);
 });
 
 test('until then, only a registration with prod beside such instances stays without an environment', () => {
   const { machine } = upgrading();
   const environmentOf = (given: Registration, level = 12) =>
-    keptWithStored(given, machine.state.catalog, level).metadata.environment;
+    keptWithStored(given, machine.state.catalog, capabilitiesAt(level)).metadata.environment;
   expect(environmentOf(sent('db', 'db0', 'prod'))).toBeUndefined();
   expect(environmentOf(sent('db', 'db9', 'Prod'))).toBeUndefined();
   for (const given of [sent('db', 'db0', 'production'), sent('new', 'a', 'prod'), sent('shop', 'a', 'prod')])
     expect(environmentOf(given)).toBe('production');
-  expect(environmentOf(sent('db', 'db0', 'prod'), storedProductionLevel)).toBe('production');
+  expect(environmentOf(sent('db', 'db0', 'prod'), levelFor.storedProduction)).toBe('production');
   // Under 0.6.0, the move can have begun already.
   machine.start('db/moved', { environment: 'production' });
   expect(environmentOf(sent('db', 'db0', 'prod'), 13)).toBe('production');

@@ -6,9 +6,9 @@
 import { expect, test, vi } from 'vitest';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo, slice } from '../../../src/shared/base/slices.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { commandTypes } from '../../../src/state/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
-import { rostersLevel } from '../../../src/state/registry/levels.ts';
 import { sectionNames } from '../../../src/state/registry/snapshot.ts';
 import { bytesOf, captureOf, instancesIn, throughSnapshot } from '../../harness/machine-driver.ts';
 import { contentsOf } from './private-state.ts';
@@ -81,7 +81,7 @@ function stateIn(state: ProjectedState) {
     departures,
     requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),
     rosters,
-    ...(state.position.featureLevel >= rostersLevel && {
+    ...(state.position.featureLevel >= levelFor.storedRosters && {
       summary: state.rostersAt(state.appliedIndex),
     }),
     fingerprint,

@@ -1,9 +1,10 @@
 /** The rare ways in which a preview meets another instance. `test/previews/` has the common ones. */
 
 import { expect, test } from 'vitest';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
-import { lostIdReason, yieldingPreviewsLevel } from '../../../src/state/registry/yielding-previews.ts';
+import { lostIdReason } from '../../../src/state/registry/yielding-previews.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
@@ -77,7 +78,7 @@ test('the instance of a node does not yield, whatever environment it claims', ()
 });
 
 test('below its feature level, a preview keeps its id against a limited token', () => {
-  const machine = new Incidents({}, undefined, yieldingPreviewsLevel - 1);
+  const machine = new Incidents({}, undefined, levelFor.yieldingPreviews - 1);
   machine.apply(registering(preview));
   expect(machine.apply(registering('production')).result).toMatchObject({ code: 'forbidden' });
   expect(put(machine, 'production')).toMatchObject({ refused: [{ cause: 'other-owner' }] });

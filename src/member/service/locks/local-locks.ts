@@ -24,7 +24,6 @@ import {
   maxClaimsPerLock,
   maxOwnerCharacters,
 } from '../../../shared/replicated/locks/locks.ts';
-import { levelOf } from '../../../state/registry/levels.ts';
 import type { ClaimLease } from '../../../state/registry/locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';
@@ -119,7 +118,7 @@ export class LocalLocks implements LockService {
     const plain = { type: 'revoke-lock', ...key, fencingToken } as const;
     const signed = { ...plain, actor: options.actor };
     // During an upgrade, the lock is revoked without the name of the caller.
-    const command = levelOf(signed) <= this.#context.state.position.featureLevel ? signed : plain;
+    const command = this.#context.state.position.has.namedRevocations ? signed : plain;
     const { lock } = await this.#calls.writes.send(command, ['revoked'], options, requestId);
     if (lock) return lock;
     if (fencingToken !== undefined) {

@@ -5,7 +5,7 @@ import type { NodeLimited } from '../../../shared/replicated/access/node-limits.
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CommandResult } from '../../../shared/replicated/machine.ts';
 import type { ClientCommand } from '../../../state/registry/commands.ts';
-import { levelOf, nodeLimitsLevel } from '../../../state/registry/levels.ts';
+import { levelOf } from '../../../state/registry/levels.ts';
 import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../state/registry/node-boundary.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
@@ -111,8 +111,7 @@ export class Writes {
     if (!onNode || !(onNode.isOfToken || carriesAgentNode(command, onNode))) return command;
     const { position, catalog, sessions } = this.#context.state;
     const { node, isOfToken } = onNode;
-    if (isOfToken || position.featureLevel >= nodeLimitsLevel)
-      return { ...command, onNode: limitInLog(command, onNode) };
+    if (isOfToken || position.has.nodeLimits) return { ...command, onNode: limitInLog(command, onNode) };
     const crossing = crossingToLiveNode(command, node, catalog, sessions);
     if (crossing) throw outsideNode(onNode, crossing);
     return command;

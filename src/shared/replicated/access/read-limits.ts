@@ -5,9 +5,6 @@ import { membersService } from '../members-service.ts';
 import { standsForNodes } from '../nodes/nodes.ts';
 import { matchesPattern, type Rights } from './tokens.ts';
 
-/** This feature level adds `read_services` to tokens and invitations. */
-export const limitedReadersLevel = 14;
-
 /** The right to read some services in some environments. */
 export interface ReadGrant {
   /** The names of the services. Each name can have one `*`. */

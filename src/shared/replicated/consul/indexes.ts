@@ -26,7 +26,7 @@ export function foundingTimeMs(foundingRevision: number): number {
 export interface IndexOrigin {
   readonly foundingRevision: number;
   /**
-   * It is absent in a cluster that was founded below `smallIndexesLevel`, and in every restore of such a cluster. Their
+   * It is absent in a cluster that was founded without the capability `smallIndexes`, and in every restore of such a cluster. Their
    * indexes must never fall, so they still begin at the founding time in milliseconds.
    */
   readonly firstIndex?: number | undefined;

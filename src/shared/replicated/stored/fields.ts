@@ -3,7 +3,7 @@
  * lists of fields from it. `test/fields/` checks the places that cannot import it, such as the `.proto` files.
  */
 
-import { type Check, isProbed } from '../checks/checks.ts';
+import type { Check } from '../checks/checks.ts';
 import type { Maintenance } from '../maintenance.ts';
 import type { InstanceRecord, InstanceUpdate, Registration, RegistrationBody } from '../records.ts';
 
@@ -68,7 +68,7 @@ type RowOf<Name> = {
 
 export interface Field {
   readonly type: 'string' | 'number' | 'boolean' | 'object' | 'array';
-  /** The feature level that introduced the field (`src/state/registry/levels.ts`). */
+  /** The feature level that introduced the field (`../feature-levels.ts`). */
   readonly level: number;
   readonly setBy: 'client' | 'member' | 'operator' | 'registry';
   /** An optional field is absent while it has its default value, such as `false` or an empty list. */
@@ -158,12 +158,6 @@ export const levelOfCheckField: Readonly<Record<keyof Check, number>> = {
   success_before_passing: 9,
 };
 
-/** This feature level lets the timeout of a probe be longer than its interval. */
-export const longTimeoutLevel = 9;
-
-/** This feature level lets a host agent register instances. Only those instances have checks of the type `reported`. */
-const hostedLevel = 10;
-
 function namesWhere<Name extends FieldName>(matches: (field: Field, name: FieldName) => unknown): readonly Name[] {
   return (Object.keys(fields) as Name[]).filter((name) => matches(fields[name], name));
 }
@@ -236,23 +230,4 @@ export function copySetFields<T>(from: T, names: readonly (keyof T)[], to: objec
     if ((value ?? false) !== false) (to as T)[name] = value;
   }
   return to;
-}
-
-/** This level makes the registry store external nodes, and the definitions of the catalog's checks. */
-export const externalNodesLevel = 11;
-
-/** Returns the lowest feature level at which a cluster can store the registration. */
-export function levelOfRegistration(registration: Registration): number {
-  const consul = registration.compat?.consul;
-  let level = consul?.hosted ? hostedLevel : fields.name.level;
-  if (consul?.external || consul?.checks?.some(({ shown }) => shown)) level = externalNodesLevel;
-  for (const name of optionalStoredFields) {
-    if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
-  }
-  return registration.checks ? Math.max(level, ...registration.checks.map(levelOfCheck)) : level;
-}
-
-export function levelOfCheck(check: Check): number {
-  const levels = (Object.keys(check) as (keyof Check)[]).map((name) => levelOfCheckField[name]);
-  return Math.max(...levels, isProbed(check) && check.timeout > check.interval ? longTimeoutLevel : 0);
 }

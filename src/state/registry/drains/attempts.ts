@@ -13,7 +13,7 @@ export function isProvisional(command: Command, result: CommandResult): boolean 
   return result.type === 'done' && command.type === 'set-node-maintenance';
 }
 
-/** Returns the index of the entry that decided a provisional result. Below `attemptsLevel`, no result has this index. */
+/** Returns the index of the entry that decided a provisional result. Without the capability `drainAttempts`, no result has this index. */
 export function decisionIndexOf(result: CommandResult): number | undefined {
   return 'decidedAtIndex' in result ? result.decidedAtIndex : undefined;
 }

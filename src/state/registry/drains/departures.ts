@@ -11,7 +11,6 @@ import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { DrainGuard, Registration } from '../../../shared/replicated/records.ts';
 import { checkCounts, parsed } from '../../instance-encoding/stored-values.ts';
-import { runsLevel, spellingsLevel } from '../levels.ts';
 import { siteHashOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';
 import { type Now, unitAt } from './turns.ts';
@@ -24,7 +23,7 @@ export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'
   /** The name of the node in lower case. */
   readonly node: string;
   readonly place?: string;
-  /** The spelling, even if it equals the name. It is absent below `spellingsLevel`, and if the name can have no other one. */
+  /** The spelling, even if it equals the name. It is absent without the capability `spellings`, and if the name can have no other one. */
   readonly consul_name?: string;
   readonly leaseId: number;
   readonly lifeMs: number;
@@ -34,13 +33,13 @@ export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'
 export function departureOf(instance: Instance, now: Now): Departure | null {
   const { registration, maintenance, leaseId, registeredAtMs } = instance;
   const node = registration.compat?.consul.hosted && nodeNameOf(registration);
-  if (now.featureLevel < runsLevel || !node || isNodeInstance(registration)) return null;
+  if (!now.has.departures || !node || isNodeInstance(registration)) return null;
   // An agent that returns asks for its maintenance again, and must get it.
   if (holdersOf(maintenance).includes('maintenance')) return null;
   const { name, id, metadata } = registration;
   const { environment } = metadata;
   const place = siteHashOf(registration);
-  const isSpelled = now.featureLevel >= spellingsLevel && canHaveSpellings(name);
+  const isSpelled = now.has.spellings && canHaveSpellings(name);
   return {
     name,
     id,

@@ -4,6 +4,7 @@ import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.t
 import { maxOutputBytes } from '../../../shared/replicated/checks/checks.ts';
 import { maxServicesOfNode, parseNodeMaintenance } from '../../../shared/replicated/drains/node-request.ts';
 import type { RestartRun } from '../../../shared/replicated/drains/runs.ts';
+import { levelFor } from '../../../shared/replicated/feature-levels.ts';
 import type { SetMaintenanceCommand } from '../../../shared/replicated/machine.ts';
 import { parseMaintenance } from '../../../shared/replicated/validation/validation.ts';
 import type { Table, WireRun } from '../command-rows.ts';
@@ -14,11 +15,13 @@ export const maxReasonBytes = 4 * maxReasonCharacters;
 export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> = {
   'set-maintenance': {
     field: 'setMaintenance',
-    level: 5,
+    level: levelFor.drains,
     levelOfContent({ holder, reason, note, min_up, force, restart, run, arrivedAtIndex }) {
-      if (arrivedAtIndex !== undefined || run) return 11;
-      if (min_up !== undefined || force !== undefined || restart !== undefined) return 10;
-      return note !== undefined ? 9 : reason === undefined && !holder ? 5 : 8;
+      if (arrivedAtIndex !== undefined) return levelFor.drainAttempts;
+      if (run) return levelFor.restartRuns;
+      if (min_up !== undefined || force !== undefined || restart !== undefined) return levelFor.guardedDrains;
+      if (note !== undefined) return levelFor.reasons;
+      return reason !== undefined || holder ? levelFor.consulMaintenance : levelFor.drains;
     },
     toWire: ({
       name,
@@ -84,8 +87,11 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   },
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
-    level: 10,
-    levelOfContent: ({ arrivedAtIndex, run }) => (arrivedAtIndex === undefined && !run ? 10 : 11),
+    level: levelFor.nodeDrains,
+    levelOfContent({ arrivedAtIndex, run }) {
+      if (arrivedAtIndex !== undefined) return levelFor.drainAttempts;
+      return run ? levelFor.restartRuns : levelFor.nodeDrains;
+    },
     toWire: ({
       node,
       draining,

@@ -17,7 +17,6 @@ import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';
 import { notListed } from '../command-results.ts';
-import { causesLevel, guardLevel, spellingsLevel } from '../levels.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
 import { shortfallOfDepartures } from './departures.ts';
 import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
@@ -47,12 +46,12 @@ export class Drains {
   }
 
   ofInstance(command: SetMaintenanceCommand): CommandResult {
-    const { featureLevel } = this.#position;
-    if (featureLevel < causesLevel) return this.#write(command, undefined);
+    const { has } = this.#position;
+    if (!has.reasons) return this.#write(command, undefined);
     const decided = command.restart && this.#ofRun(command);
     if (decided) return decided;
     const ids = this.#idsReachedBy(command);
-    const isGuarding = begins(command) && featureLevel >= guardLevel;
+    const isGuarding = begins(command) && has.guardedDrains;
     const shortfall = isGuarding ? this.#shortfall(command, command.name, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
     return this.#writeAll(command, ids, reasonFor(command, shortfall));
@@ -109,10 +108,10 @@ export class Drains {
     return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
   }
 
-  /** Below `spellingsLevel`, the guard does not learn the spellings, and so counts all instances together. */
+  /** Without the capability `spellings`, the guard does not learn the spellings, and so counts all instances together. */
   #instancesOf(name: string): SpelledHeader[] {
     const rows = instancesOfService(this.#catalog, name);
-    if (this.#position.featureLevel < spellingsLevel) return rows;
+    if (!this.#position.has.spellings) return rows;
     return rows.map((row) => {
       const consul_name = row.registration.consulName;
       return consul_name === undefined ? row : { ...row, consul_name };
@@ -126,14 +125,14 @@ export class Drains {
   /** This does not pause, so that no reader sees a node of which only a part drains. */
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
-    if (this.#position.featureLevel < guardLevel) return { type: 'done' };
+    if (!this.#position.has.nodeDrains) return { type: 'done' };
     const { draining, holder, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
     const mayChange = (registration: Registration): boolean =>
       limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
     // A preview that the caller may not change stays as it is, and the result does not name it.
     const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance').filter(
-      (each) => !yieldsToNode(each, this.#position.featureLevel) || mayChange(each),
+      (each) => !yieldsToNode(each, this.#position.has) || mayChange(each),
     );
     if (instances.length === 0) return notListed;
     // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
@@ -180,9 +179,7 @@ export class Drains {
     for (const name of new Set(departures.map((each) => each.name))) {
       const own = departures.filter((each) => each.name === name);
       // A drained preview with the id of an instance that has left must not pass for that instance.
-      const listed = this.#instancesOf(name).filter(
-        (each) => !yieldsToNode(each.registration, this.#position.featureLevel),
-      );
+      const listed = this.#instancesOf(name).filter((each) => !yieldsToNode(each.registration, this.#position.has));
       const shortfall = shortfallOfDepartures(command, own, listed, idsByService.get(name) ?? [], this.#position);
       if (shortfall) return shortfall;
     }

@@ -9,7 +9,6 @@ import { claimOf } from '../../../shared/replicated/nodes/name-claims.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
-import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
@@ -46,7 +45,7 @@ export function maintenanceAfterRegistration(
   const consul = registration.compat?.consul;
   if (!consul || !isPartOfNode(registration)) return own;
   // The token that has drained the node may lack the right to end the drain of a preview, which would then last for ever.
-  if (yieldsToNode(registration, now.featureLevel)) return own;
+  if (yieldsToNode(registration, now.has)) return own;
   const node = listedNode(consul.agent, catalog) ?? tombstones.ofNode(consul.agent)?.kept;
   const drain = isOtherClaim(node?.claim, registration) ? afterBoot(node?.settings, now) : node?.settings;
   // The agent sends its own maintenance with each instance, so that is not copied.
@@ -55,8 +54,8 @@ export function maintenanceAfterRegistration(
 }
 
 /** Returns the settings with which the drain of a node's restart only waits for its proof. */
-export function afterBoot(stored: Instance['maintenance'], { featureLevel, wallMs }: Now): Instance['maintenance'] {
-  if (!stored || featureLevel < runsLevel) return without(stored, 'node-restart');
+export function afterBoot(stored: Instance['maintenance'], { has, wallMs }: Now): Instance['maintenance'] {
+  if (!stored || !has.restartRuns) return without(stored, 'node-restart');
   const startedAtMs = stored.drainedAtMs ?? wallMs;
   const run = stored.nodeRun ?? {
     id: '',

@@ -2,7 +2,7 @@ import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
 import { hasPeerAtAddress, siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
-import { processesLevel, processOf } from '../../../shared/replicated/drains/processes.ts';
+import { processOf } from '../../../shared/replicated/drains/processes.ts';
 import { isLaterStep, type StoredRun } from '../../../shared/replicated/drains/runs.ts';
 import { apartFrom, serverOf, workersOf } from '../../../shared/replicated/drains/servers.ts';
 import type {
@@ -22,7 +22,6 @@ import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
-import { guardLevel, runsLevel, serversLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import type { Departure } from './departures.ts';
@@ -145,17 +144,16 @@ export class InstanceDrains {
 
   /** A source and a host agent decide about the drains of their instances one by one. */
   #isWorker(registration: Registration): boolean {
-    if (this.#host.featureLevel < serversLevel || registration.source || registration.compat?.consul.hosted)
-      return false;
+    if (!this.#host.has.servers || registration.source || registration.compat?.consul.hosted) return false;
     return serverOf(registration) !== undefined;
   }
 
   #processOf(registration: Registration): string | undefined {
-    return this.#host.featureLevel >= processesLevel ? processOf(registration) : undefined;
+    return this.#host.has.processes ? processOf(registration) : undefined;
   }
 
   #otherIdsOf(own: Registration): Instance[] {
-    return this.#host.featureLevel >= processesLevel ? findOtherIds(this.#catalog, own) : [];
+    return this.#host.has.processes ? findOtherIds(this.#catalog, own) : [];
   }
 
   /** The only id of a process can share its drain too, with an id that registers later. */
@@ -208,7 +206,7 @@ export class InstanceDrains {
     before: Instance['maintenance'],
     scope: DrainScope,
   ): { readonly stored: Instance['maintenance']; readonly isChanged: boolean } {
-    const { featureLevel, wallMs } = this.#host;
+    const { has, wallMs } = this.#host;
     const field = scope === 'node' ? 'nodeRun' : 'run';
     const held = before?.[field];
     const unchanged = { stored: before, isChanged: false };
@@ -218,10 +216,10 @@ export class InstanceDrains {
     }
     // After a boot, only the proof or an operator ends the drain.
     if (command.restart && command.draining === false && held?.hasBooted) return unchanged;
-    const change = isLaterStep(command.run) ? unchanged : maintenanceAfter(command, before, featureLevel, scope);
+    const change = isLaterStep(command.run) ? unchanged : maintenanceAfter(command, before, has, scope);
     if (!change.stored?.draining) return change;
-    const begins = !before?.draining && featureLevel >= guardLevel;
-    const isOfRun = command.restart && command.draining && featureLevel >= runsLevel;
+    const begins = !before?.draining && has.guardedDrains;
+    const isOfRun = command.restart && command.draining && has.restartRuns;
     const tookOver = holdersOf(before).includes(holderOf(command, scope));
     const hasJoined = !tookOver && needsNewTurn(before, command);
     const run = isOfRun ? runAfter(held, command, this.#host, { tookOver, hasJoined }) : held;
@@ -246,7 +244,7 @@ export class InstanceDrains {
     // Without its restart, a drain ends with the removal.
     const settings = drainAfterRemoval(this.#after(command, drain?.settings, 'instance').stored);
     const rest = undone ? undone.weight && { metadata: undone.metadata, weight: undone.weight } : kept;
-    if (!settings || this.#host.featureLevel >= runsLevel)
+    if (!settings || this.#host.has.restartRuns)
       this.#bury({
         ...plain,
         ...(drain && settings && { drain: { ...drain, settings } }),
@@ -282,7 +280,7 @@ export class InstanceDrains {
   refusalOf({ name, id }: Registration, within: readonly string[] | undefined): CommandRefusal | null {
     if (!within) return null;
     const tombstone = this.#tombstones.find(name, id);
-    const crossing = crossingOf(within, protectedRemainsOf(tombstone, this.#host.featureLevel));
+    const crossing = crossingOf(within, protectedRemainsOf(tombstone, this.#host.has));
     return crossing && { type: 'refused', code: 'forbidden', details: crossing };
   }
 

@@ -43,7 +43,7 @@ export function resumesMaintenance({ registration, checks: [ofAgent] = [] }: Ins
 /**
  * Returns the part of a drain that a new id takes from the other ids of its process. Consul's maintenance is no such part:
  * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once. A drain from before
- * `processesLevel` is none either, because it was meant for one id. Such a drain has no named id, and its run has no server.
+ * the capability `processes` is none either, because it was meant for one id. Such a drain has no named id, and its run has no server.
  */
 export function drainForNewId(own: Instance['maintenance'], others: readonly Instance[]): Instance['maintenance'] {
   const restarting = others.find(({ maintenance }) => maintenance?.run?.server);

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { copyOf } from '../../../shared/base/text/own-copy.ts';
 import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
 import { siteOf } from '../../../shared/replicated/drains/addresses.ts';
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { Instance, Tombstone } from '../../../shared/replicated/machine.ts';
 import {
   type DrainHolder,
@@ -14,7 +15,6 @@ import {
 } from '../../../shared/replicated/maintenance.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
-import { byteLimitsLevel, nodeLimitsLevel, runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
 import { afterBoot } from './hosted-drains.ts';
@@ -39,17 +39,17 @@ function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly Dr
 }
 
 /** Among the tokens of nodes, only that of the instance's own node may end the drain that it leaves. */
-export function nodeOfRemains({ registration, maintenance }: Instance, featureLevel: number): Pick<Tombstone, 'node'> {
-  const node = featureLevel >= nodeLimitsLevel && maintenance && owningNodeOf(registration);
+export function nodeOfRemains({ registration, maintenance }: Instance, has: Capabilities): Pick<Tombstone, 'node'> {
+  const node = has.nodeLimits && maintenance && owningNodeOf(registration);
   if (!node) return {};
   // No node has a longer name than 253 characters, so the rest of such a value decides nothing.
-  return { node: featureLevel >= byteLimitsLevel && node.length > 254 ? copyOf(node.slice(0, 254)) : node };
+  return { node: has.tombstoneByteLimits && node.length > 254 ? copyOf(node.slice(0, 254)) : node };
 }
 
 export function remainsOf(
   instance: Instance,
   cause: Tombstone['cause'],
-  featureLevel: number,
+  has: Capabilities,
   reason?: string,
 ): Pick<Tombstone, 'drain' | 'kept'> {
   const { registration, maintenance } = instance;
@@ -61,7 +61,7 @@ export function remainsOf(
   const drain = settings && { drain: { settings, metadata, ...(place && { place }) } };
   const hosted = registration.compat?.consul.hosted;
   // A client of Consul's API sends no lease id, so nothing would show that the same process has returned.
-  if (featureLevel < runsLevel || (registration.compat && !hosted)) return { ...drain };
+  if (!has.keptDrains || (registration.compat && !hosted)) return { ...drain };
 
   const isNode = isNodeInstance(registration);
   // An agent gives a reason if a process has ended. As after an expiry, nobody has withdrawn the service, and it may return.
@@ -106,9 +106,6 @@ export function withRemains(
 }
 
 /** A registration takes or discards what a removed instance has left, so it needs the rights for that environment. */
-export function protectedRemainsOf(
-  tombstone: Tombstone | undefined,
-  featureLevel: number,
-): Tombstone['drain' | 'kept'] {
-  return featureLevel < runsLevel ? undefined : (tombstone?.drain ?? tombstone?.kept);
+export function protectedRemainsOf(tombstone: Tombstone | undefined, has: Capabilities): Tombstone['drain' | 'kept'] {
+  return has.keptDrains ? (tombstone?.drain ?? tombstone?.kept) : undefined;
 }

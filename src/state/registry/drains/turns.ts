@@ -7,22 +7,22 @@ import {
   type Shortfall,
   shortfallOf,
 } from '../../../shared/replicated/drains/guard.ts';
-import { findRepeatedProcesses, processesLevel } from '../../../shared/replicated/drains/processes.ts';
+import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
 import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { SetMaintenanceCommand, Stamp } from '../../../shared/replicated/machine.ts';
 import type { DrainGuard } from '../../../shared/replicated/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
-import { runsLevel, serversLevel } from '../levels.ts';
 import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
-export type Now = Stamp & { readonly featureLevel: number };
+export type Now = Stamp & { readonly has: Capabilities };
 
-export function unitAt({ featureLevel }: Now): DrainedUnit {
-  if (featureLevel >= processesLevel) return 'processes';
-  return featureLevel >= serversLevel ? 'servers' : 'registrations';
+export function unitAt({ has }: Now): DrainedUnit {
+  if (has.processes) return 'processes';
+  return has.servers ? 'servers' : 'registrations';
 }
 
 /** @param listed all instances of one service */
@@ -37,7 +37,7 @@ export function shortfallFor(
   // A maintenance spares the newer ids of a process, so those still count.
   const unit = guard.holder && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
   const shortfall = shortfallOf(instances, ids, min_up, unit);
-  if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
+  if (!now.has.restartRuns) return shortfall && withoutLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   for (const instance of withLongestFailures(
     instances.filter((each) => ids.includes(each.registration.id)),

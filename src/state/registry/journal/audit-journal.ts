@@ -14,9 +14,6 @@ export const auditLimits = {
   maxAgeMs: 400 * 86_400_000,
 } as const satisfies JournalLimits;
 
-/** This feature level adds revoked locks and deleted folders of keys to the audit. */
-export const clientAuditLevel = 10;
-
 /** Identical reads, refusals or deletions on one member are merged into one audit entry within this window. */
 export const combinedForMs = 3_600_000;
 

@@ -1,3 +1,4 @@
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { Session } from '../../../shared/replicated/keys/sessions.ts';
 import type { ClaimName } from '../../../shared/replicated/locks/lease-commands.ts';
 import type { LockKey } from '../../../shared/replicated/locks/locks.ts';
@@ -5,7 +6,7 @@ import type { LockKey } from '../../../shared/replicated/locks/locks.ts';
 /** The counters and clocks of the state machine that leases use. */
 export interface Counters {
   nextLeaseId: number;
-  readonly featureLevel: number;
+  readonly has: Capabilities;
   readonly entryIndex: number;
   readonly wallMs: number;
   readonly leaseMs: number;

@@ -1,3 +1,4 @@
+import { levelFor } from '../../../shared/replicated/feature-levels.ts';
 import { checkSession, maxSessionIdCharacters } from '../../../shared/replicated/keys/sessions.ts';
 import type { LeaseCommand } from '../../../shared/replicated/locks/lease-commands.ts';
 import type { Table } from '../command-rows.ts';
@@ -7,7 +8,7 @@ import { checkClaim, checkClaimName, checkLock, lockFromWire, lockToWire, sessio
 export const leaseRows: Pick<Table, LeaseCommand['type']> = {
   'claim-lock': {
     field: 'claimLock',
-    level: 9,
+    level: levelFor.locks,
     toWire: (command) => ({ ...command, ...lockToWire(command) }),
     fromWire(body) {
       const { claimId, owner, ttl, queue, maxBytes } = body;
@@ -17,15 +18,15 @@ export const leaseRows: Pick<Table, LeaseCommand['type']> = {
   },
   'release-claim': {
     field: 'releaseClaim',
-    level: 9,
+    level: levelFor.locks,
     toWire: ({ name, claimId }) => ({ name, claimId }),
     fromWire: ({ name, claimId }) => ({ type: 'release-claim', name, claimId }),
     check: checkClaimName,
   },
   'revoke-lock': {
     field: 'revokeLock',
-    level: 9,
-    levelOfContent: ({ fencingToken, actor }) => (fencingToken || actor ? 10 : 9),
+    level: levelFor.locks,
+    levelOfContent: ({ fencingToken, actor }) => (fencingToken || actor ? levelFor.namedRevocations : levelFor.locks),
     toWire: (command) => ({ ...lockToWire(command), fencingToken: command.fencingToken ?? 0 }),
     fromWire: ({ fencingToken, ...lock }, { actor }) => ({
       type: 'revoke-lock',
@@ -37,14 +38,14 @@ export const leaseRows: Pick<Table, LeaseCommand['type']> = {
   },
   'create-session': {
     field: 'createSession',
-    level: 9,
+    level: levelFor.locks,
     toWire: ({ session, maxBytes }) => ({ ...session, lifeMs: session.lifeMs ?? 0, maxBytes }),
     fromWire: (body) => ({ type: 'create-session', session: sessionFromWire(body), maxBytes: body.maxBytes }),
     check: ({ session }) => checkSession(session),
   },
   'destroy-session': {
     field: 'destroySession',
-    level: 9,
+    level: levelFor.locks,
     toWire: ({ id }) => ({ id }),
     fromWire: ({ id }) => ({ type: 'destroy-session', id }),
     check({ id }) {

@@ -14,8 +14,6 @@ import {
   type SessionReserve,
 } from '../../../shared/replicated/keys/sessions.ts';
 
-export const sessionReservesLevel = 15;
-
 /** A session lives for twice its TTL. */
 const maxShortLifeMs = 2 * 60_000;
 const maxSimilarSessions = 100;

@@ -21,10 +21,9 @@ import type { InstanceKey } from '../../../shared/replicated/queries/catalog-que
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';
-import { lostLockBytesLevel, massSilenceLevel } from '../levels.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
 import { LostLocks, maxLostLockBytes } from './lost-locks.ts';
-import { SessionReserves, sessionReservesLevel } from './session-reserves.ts';
+import { SessionReserves } from './session-reserves.ts';
 
 const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
@@ -92,7 +91,7 @@ export class SessionTable {
       if (outcome) return { type: 'session', outcome, position };
     }
     const limit = this.#findExceededLimit(request, maxBytes);
-    const reserve = limit && this.#counters.featureLevel >= sessionReservesLevel && this.reserves.findRoom(request);
+    const reserve = limit && this.#counters.has.sessionReserves && this.reserves.findRoom(request);
     if (limit && !reserve) return { type: 'session', outcome: 'full', limit };
     const createIndex = this.#announce(request.id);
     const isOfNode = onNode?.node === request.node.toLowerCase();
@@ -131,9 +130,9 @@ export class SessionTable {
       if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
     }
     this.#announce(id);
-    const { featureLevel, leaseMs: atLeaseMs, wallMs: atWallMs } = this.#counters;
-    if (featureLevel >= massSilenceLevel && this.holdsLock(id)) {
-      const maxBytes = featureLevel >= lostLockBytesLevel ? maxLostLockBytes : undefined;
+    const { has, leaseMs: atLeaseMs, wallMs: atWallMs } = this.#counters;
+    if (has.lostLocks && this.holdsLock(id)) {
+      const maxBytes = has.lostLockByteLimit ? maxLostLockBytes : undefined;
       this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs }, maxBytes);
     }
     const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
@@ -155,7 +154,7 @@ export class SessionTable {
   /** Ends the sessions whose checks the current entry has removed or made critical. */
   *settling(): Sliced<void> {
     // The checks of a possible former primary count as never checked, but that doubt must not take a lock from anybody.
-    const needsResult = this.#counters.featureLevel < massSilenceLevel;
+    const needsResult = !this.#counters.has.lostLocks;
     for (const text of this.#changed) {
       for (const id of this.#byInstance.get(text) ?? []) {
         const lease = this.find(id);

@@ -2,6 +2,7 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../../shared/replicated/instance-header.ts';
 import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
@@ -19,7 +20,6 @@ import type { Catalog } from '../catalog/catalog.ts';
 import { indexMemoryOf, memoryOfHeader } from '../catalog/packed-registration.ts';
 import { protectedRemainsOf } from '../drains/removed-drains.ts';
 import { refusalOfOneMore } from '../further-environments.ts';
-import { serviceOrderLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import { presumptionOf, withPresumption } from '../presumptions.ts';
@@ -31,7 +31,7 @@ import { excessOf } from './source-quota.ts';
 export interface SourceCounters {
   revision: number;
   nextLeaseId: number;
-  readonly featureLevel: number;
+  readonly has: Capabilities;
   readonly entryIndex: number;
   readonly wallMs: number;
   readonly leaseMs: number;
@@ -108,7 +108,7 @@ export class SourceInstances {
    * owners, which the caller must skip. No instance may be added or removed during the iteration.
    */
   *ordering(): Sliced<Iterable<InstanceHeader>> {
-    if (this.#host.counters.featureLevel < serviceOrderLevel) return this.all();
+    if (!this.#host.counters.has.serviceOrder) return this.all();
     if (this.size === this.#catalog.size) return this.#catalog.byService();
     const services = new Set<string>();
     let count = 0;
@@ -141,7 +141,7 @@ export class SourceInstances {
     const owner = before?.registration.source ?? null;
     if (before && owner !== this.#name) return { name, id, cause: 'other-owner', owner };
     const tombstone = environments && !isCopy ? this.#host.tombstones.find(name, id) : undefined;
-    const replaced = listed?.registration ?? protectedRemainsOf(tombstone, this.#host.counters.featureLevel);
+    const replaced = listed?.registration ?? protectedRemainsOf(tombstone, this.#host.counters.has);
     const crossing = environments && crossingOf(environments, replaced, sent.registration);
     if (crossing) return { name, id, cause: 'outside', crossing };
     const put = isCopy ? { registration: asCopy(sent.registration, distance), status: sent.status } : sent;
@@ -158,7 +158,7 @@ export class SourceInstances {
   #yieldingPreviewOf(registration: Registration): Instance | undefined {
     const { catalog, counters } = this.#host;
     const holder = catalog.headerOf(registration.name, registration.id)?.registration;
-    const yields = holder?.source !== this.#name && yieldsTo(holder, registration, counters.featureLevel);
+    const yields = holder?.source !== this.#name && yieldsTo(holder, registration, counters.has);
     return yields ? catalog.find(registration.name, registration.id) : undefined;
   }
 
@@ -288,7 +288,7 @@ export class SourceInstances {
     // A drain keeps its reason, so the source's own reason is removed when its maintenance becomes an ordinary drain.
     const stored = before?.maintenance;
     const previous = !isSameDrain && stored?.reason === reportedMaintenance ? { ...stored, reason: undefined } : stored;
-    return maintenanceAfter(update, previous, this.#host.counters.featureLevel).stored;
+    return maintenanceAfter(update, previous, this.#host.counters.has).stored;
   }
 }
 

@@ -1,3 +1,4 @@
+import { levelFor } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Status } from '../../../shared/replicated/records.ts';
 import {
@@ -52,7 +53,7 @@ const keyOf = ({ name, id }: InstanceKey): InstanceKey => ({ name, id });
 export const sourceRows: Pick<Table, SourceCommand['type']> = {
   'open-source': {
     field: 'openSource',
-    level: 9,
+    level: levelFor.sources,
     toWire: ({ name, kind, origin, holder, holderId, times, distance = 0, environments }) => ({
       ...boundaryToWire(environments),
       ...{ name, kind, origin, holder, holderId, distance },
@@ -82,7 +83,7 @@ export const sourceRows: Pick<Table, SourceCommand['type']> = {
   },
   'change-source': {
     field: 'changeSource',
-    level: 9,
+    level: levelFor.sources,
     toWire: ({
       name,
       leaseId,
@@ -137,7 +138,7 @@ export const sourceRows: Pick<Table, SourceCommand['type']> = {
   },
   'delete-source': {
     field: 'deleteSource',
-    level: 9,
+    level: levelFor.sources,
     toWire: ({ name, environments }) => ({ name, ...boundaryToWire(environments) }),
     fromWire: (body, { actor }) => ({
       type: 'delete-source',

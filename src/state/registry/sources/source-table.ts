@@ -107,7 +107,7 @@ export class SourceTable {
     if (command.type !== 'register' && command.type !== 'deregister') return null;
     const { name, id } = command.type === 'register' ? command.registration : command;
     const listed = this.#rows.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
-    const owner = yieldsToCommand(listed, command, this.#host.counters.featureLevel) ? undefined : listed?.source;
+    const owner = yieldsToCommand(listed, command, this.#host.counters.has) ? undefined : listed?.source;
     const source = owner ?? (command.type === 'register' ? command.registration.source : undefined);
     if (source !== undefined) return { type: 'refused', code: 'owned_by_source', details: { source } };
     return command.type === 'deregister' ? this.#refusalForCopy(command) : null;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { WhyQuery } from '../../../../src/shared/model/causes/explanation.ts';
-import { mergedElectionsLevel } from '../../../../src/state/registry/levels.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 
 const role = { candidate: true };
@@ -65,12 +65,12 @@ test('has one entry for each environment, and only one for a question about an e
 });
 
 test('names the election of the leader that remains when an upgrade merges two elections', async () => {
-  const stage = new Incidents({}, undefined, mergedElectionsLevel - 1);
+  const stage = new Incidents({}, undefined, levelFor.mergedElections - 1);
   stage.start('billing/a', { role });
   const since = stage.now;
   stage.wait(5);
   stage.start('billing/p', { role, environment: 'production' });
-  stage.apply({ type: 'raise-level', featureLevel: mergedElectionsLevel });
+  stage.apply({ type: 'raise-level', featureLevel: levelFor.mergedElections });
   expect((await stage.why('billing')).leaders).toMatchObject([{ instance: 'a', since }]);
 });
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { nameChecks } from '../../../../src/cli/cluster/name-checks.ts';
 import { MemoryFiles } from '../../../../src/consensus/storage/memory-files.ts';
+import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
-import { latestLevel } from '../../../../src/state/registry/levels.ts';
 import { ConsulApi } from '../../../../src/sync/consul/consul-api.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';

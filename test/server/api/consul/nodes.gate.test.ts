@@ -6,7 +6,7 @@ import { nodeOfRecord } from '../../../../src/shared/model/nodes/node-records.ts
 import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../../src/shared/model/nodes/node-times.ts';
 import { agentService, nodeNameOf } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
-import { levelOfRegistration } from '../../../../src/shared/replicated/stored/fields.ts';
+import { levelOfRegistration } from '../../../../src/state/registry/registration-levels.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { adminToken, startSecured } from '../../security/secured.ts';
 import { serveDns, startMember } from '../dns/dns-member.ts';

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
+import { latestLevel, levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
 import { type Cacheable, neverRead, ObjectCache } from '../../../../src/state/registry/catalog/object-cache.ts';
 import { PackedRegistration } from '../../../../src/state/registry/catalog/packed-registration.ts';
-import { columnsLevel, latestLevel } from '../../../../src/state/registry/levels.ts';
 import { RegistryState } from '../../../../src/state/registry/registry-state.ts';
 import { checkInvariants } from '../../../harness/invariants.ts';
 import {
@@ -24,7 +24,7 @@ function hosted(host: string): Registration {
 
 const machine = new MachineDriver();
 machine.openTerm(1, false);
-machine.apply({ type: 'raise-level', featureLevel: columnsLevel }, '');
+machine.apply({ type: 'raise-level', featureLevel: levelFor.instanceColumns }, '');
 for (const id of ['a', 'b', 'c']) machine.register('web', id, { tags: ['edge'], pod: `pod-${id}` });
 for (const host of ['h1', 'h2'])
   machine.apply({ type: 'register', registration: hosted(host), validateDependencies: false });

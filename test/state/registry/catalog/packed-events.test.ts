@@ -6,9 +6,9 @@ import {
   putsOf,
 } from '../../../../src/projections/history/archive/archive-pages.ts';
 import { EventHistory } from '../../../../src/projections/history/event-history.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { eventHeaderOf } from '../../../../src/state/registry/catalog/packed-events.ts';
 import { RowReader } from '../../../../src/state/registry/catalog/rows.ts';
-import { blocksLevel } from '../../../../src/state/registry/levels.ts';
 import { sliceInstances } from '../../../../src/state/registry/local-instances.ts';
 import { MachineDriver } from '../../../harness/machine-driver.ts';
 
@@ -39,6 +39,6 @@ test('the parts of a member share the headers of a slice, and a full history bui
 test('storing a page builds the header of each event only once', () => {
   const { events, rowsRead } = coldStart(eventsPerPage);
   memoryOfEvents(events);
-  for (const page of pagesOf(events)) putsOf(page, blocksLevel);
+  for (const page of pagesOf(events)) putsOf(page, levelFor.instanceBlocks);
   expect(rowsRead.mock.calls.length).toBeLessThanOrEqual(2 * events.length);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { ApplyOutcome } from '../../../../src/shared/replicated/machine.ts';
-import { serviceOrderLevel } from '../../../../src/state/registry/levels.ts';
 import { captureOf, MachineDriver, throughSnapshot } from '../../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../sources/source-commands.ts';
 
@@ -18,8 +18,8 @@ const changedBy = ({ events }: ApplyOutcome) =>
   events.map(({ instance: { registration } }) => `${registration.name} ${registration.id.at(-1)}`);
 
 describe.each([
-  { level: serviceOrderLevel - 1, order: byLease },
-  { level: serviceOrderLevel, order: ['api 0', 'api 3', 'web 1', 'web 2'] },
+  { level: levelFor.serviceOrder - 1, order: byLease },
+  { level: levelFor.serviceOrder, order: ['api 0', 'api 3', 'web 1', 'web 2'] },
 ])('at feature level $level, instances become unknown in the order $order', ({ level, order }) => {
   test('at a cold start, even on a member that began with a snapshot', () => {
     const machine = found(level);

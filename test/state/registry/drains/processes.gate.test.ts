@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { shortfallOf } from '../../../../src/shared/replicated/drains/guard.ts';
-import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { SimulatedRandom } from '../../../simulation/random.ts';
 import { endOf, ofRun } from './drain-driver.ts';
@@ -20,7 +20,7 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     ['marks of servers', marked('one'), marked('other')],
     ['processes without a port', { Port: 0 }, { Port: 0 }],
   ])('count and drain apart with different %s, as at the former level', (_title, first, second, other = 'a2') => {
-    for (const level of [processesLevel - 1, processesLevel]) {
+    for (const level of [levelFor.processes - 1, levelFor.processes]) {
       const machine = new Programs(way, level).add('a1', first).add(other, second);
       expect(shortfallOf(machine.listed.map(newRecord), [keyOf('a1')])).toBeNull();
       expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1']);
@@ -39,7 +39,7 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
   });
 
   test('below its level, the rule has no effect', () => {
-    const machine = new Programs(way, processesLevel - 1).add('a1 a2');
+    const machine = new Programs(way, levelFor.processes - 1).add('a1 a2');
     expect([machine.maintain('a2', true), machine.change('a2', drain), machine.add('a3').drained]).toEqual([
       'accepted',
       'accepted',

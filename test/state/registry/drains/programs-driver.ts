@@ -4,7 +4,7 @@ import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { nativeId } from '../../../../src/shared/model/consul/native-names.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
 import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
-import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../../src/shared/replicated/machine.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
 
@@ -36,7 +36,7 @@ export interface Variant {
 export class Programs extends DrainDriver {
   readonly #way: Way;
 
-  constructor(way: Way, featureLevel = processesLevel) {
+  constructor(way: Way, featureLevel = levelFor.processes) {
     super(featureLevel);
     this.#way = way;
     for (const n of [1, 2, 3]) this.apply({ type: 'deregister', name: 'web', id: `web-${n}`, leaseId: null });

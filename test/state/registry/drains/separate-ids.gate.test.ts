@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { writeReason } from '../../../../src/shared/replicated/causes/recorded-reasons.ts';
-import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { endOf, ofRun } from './drain-driver.ts';
 import { drain, Programs, undo, type Way } from './programs-driver.ts';
 
@@ -43,9 +43,9 @@ describe.each(ways)('a new id at %s', (way) => {
     ['an operator', drain],
     ['a restart', ofRun('r')],
   ])('takes no drain that %s gave to a stale id alone, at the former level', (_title, update) => {
-    const machine = new Programs(way, processesLevel - 1).add('a1 a2 b1');
+    const machine = new Programs(way, levelFor.processes - 1).add('a1 a2 b1');
     machine.change('a1', update);
-    machine.apply({ type: 'open-term', term: 2, coldStart: false, featureLevel: processesLevel });
+    machine.apply({ type: 'open-term', term: 2, coldStart: false, featureLevel: levelFor.processes });
     machine.stop('a2');
     expect(machine.add('a3').drained).toBe('a1');
   });

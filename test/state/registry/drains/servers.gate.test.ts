@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { shortfallOf } from '../../../../src/shared/replicated/drains/guard.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../../src/shared/replicated/machine.ts';
 import type { Metadata } from '../../../../src/shared/replicated/records.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
-import { serversLevel } from '../../../../src/state/registry/levels.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';
@@ -15,7 +15,7 @@ const [drain, undo] = [{ draining: true }, { draining: false }];
 
 /** It begins without instances, and each of its steps takes a second. The minimum is 2. */
 class Servers extends DrainDriver {
-  constructor(featureLevel = serversLevel) {
+  constructor(featureLevel = levelFor.servers) {
     super(featureLevel);
     this.stop('web-1', 'web-2', 'web-3');
   }
@@ -92,7 +92,7 @@ describe('instances behind a load balancer', () => {
   });
 
   test('are separate servers if they have workers, and inherit no restart from each other', () => {
-    const machine = withWorkers(serversLevel, () => balancer);
+    const machine = withWorkers(levelFor.servers, () => balancer);
     expect(machine.set('a1', ofRun('first'))).toBe('accepted');
     machine.workers(balancer, 'b', 'b3');
     machine.workers(balancer, 'd', 'd1');
@@ -144,7 +144,7 @@ describe('a dead id', () => {
   });
 
   test('counts below the level', () => {
-    expect(afterKill(serversLevel - 1).set('b', drain)).toBe('accepted');
+    expect(afterKill(levelFor.servers - 1).set('b', drain)).toBe('accepted');
   });
 });
 
@@ -158,7 +158,7 @@ describe('three machines with four workers each, and a minimum of 8', () => {
     const start = (machine: Servers, host: number, life: string) =>
       machine.add(host, idsOn(host, life), { ...served, min_up: 8, ...(namesServer && { manifest_server: life }) });
 
-    test.each([serversLevel - 1, serversLevel])('roll out machine by machine at level %i', (level) => {
+    test.each([levelFor.servers - 1, levelFor.servers])('roll out machine by machine at level %i', (level) => {
       const machine = new Servers(level);
       for (const host of [1, 2, 3]) start(machine, host, 'old');
       for (const host of [1, 2, 3]) {
@@ -187,7 +187,7 @@ describe('the workers of one server', () => {
   });
 
   test('are separate instances below the level', () => {
-    const machine = withWorkers(serversLevel - 1);
+    const machine = withWorkers(levelFor.servers - 1);
     for (const id of ['a1', 'b1']) expect(machine.set(id, ofRun(id))).toBe('accepted');
     machine.workers(1, 'a', 'a3');
     expect(machine.drained).toEqual(['a1', 'b1']);

@@ -1,6 +1,6 @@
+import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { ApplyOutcome, Instance } from '../../../../src/shared/replicated/machine.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
-import { latestLevel } from '../../../../src/state/registry/levels.ts';
 import type { RegistryState } from '../../../../src/state/registry/registry-state.ts';
 import { MachineDriver, registration } from '../../../harness/machine-driver.ts';
 

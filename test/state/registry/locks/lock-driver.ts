@@ -1,8 +1,8 @@
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { KeyEntry, KeyOperation } from '../../../../src/shared/replicated/keys/keys.ts';
 import type { SessionRequest } from '../../../../src/shared/replicated/keys/sessions.ts';
 import type { ClaimLockCommand } from '../../../../src/shared/replicated/locks/lease-commands.ts';
 import type { CommandResult } from '../../../../src/shared/replicated/machine.ts';
-import { locksLevel } from '../../../../src/state/registry/levels.ts';
 import { MachineDriver } from '../../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 
@@ -10,7 +10,7 @@ import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 export class LockDriver extends MachineDriver {
   constructor() {
     super();
-    this.apply({ type: 'open-term', term: 1, coldStart: false, featureLevel: locksLevel }, '');
+    this.apply({ type: 'open-term', term: 1, coldStart: false, featureLevel: levelFor.locks }, '');
   }
 
   claim(owner: string, changes: Partial<ClaimLockCommand> = {}): CommandResult {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { maxSessions } from '../../../../src/shared/replicated/keys/sessions.ts';
-import { lostLockBytesLevel } from '../../../../src/state/registry/levels.ts';
 import { LostLocks, maxLostLockBytes } from '../../../../src/state/registry/locks/lost-locks.ts';
 import { hashOf, throughSnapshot } from '../../../harness/machine-driver.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';
@@ -14,8 +14,8 @@ test('the limit in bytes has room for all nodes with usual names, even if they l
 });
 
 test.each([
-  [lostLockBytesLevel - 1, false],
-  [lostLockBytesLevel, true],
+  [levelFor.lostLockByteLimit - 1, false],
+  [levelFor.lostLockByteLimit, true],
 ])('at feature level %i, the oldest losses of nodes with long names are forgotten: %s', (featureLevel, isLimited) => {
   const machine = new LockDriver();
   machine.apply({ type: 'open-term', term: 2, coldStart: false, featureLevel }, '');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { maxSessions, type SessionRequest } from '../../../../src/shared/replicated/keys/sessions.ts';
-import { sessionReservesLevel } from '../../../../src/state/registry/locks/session-reserves.ts';
 import { throughSnapshot } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { SimulatedRandom } from '../../../simulation/random.ts';
@@ -46,27 +46,27 @@ function start(featureLevel: number) {
 }
 
 test.each(Object.entries(floods))('every election gets a session after %s have filled the quota', (_, flood) => {
-  const { create, fill } = start(sessionReservesLevel);
-  expect(fill(flood)).toBe(start(sessionReservesLevel - 1).fill(flood));
+  const { create, fill } = start(levelFor.sessionReserves);
+  expect(fill(flood)).toBe(start(levelFor.sessionReserves - 1).fill(flood));
   expect(Object.entries(elections).filter(([, terms]) => !create(terms))).toEqual([]);
   expect(create(flood)).toBe(false);
 });
 
 test.runIf(isLongRun)('the reserves also come on top of the greatest number of sessions', () => {
-  const { create, fill } = start(sessionReservesLevel);
+  const { create, fill } = start(levelFor.sessionReserves);
   expect(fill(withTtl(86_400), 1e9)).toBe(maxSessions);
   expect([create(withTtl(15), 1e9), create(withoutTtl, 1e9)]).toEqual([true, true]);
 });
 
 test('below its feature level, there is no reserve', () => {
-  const { create, fill } = start(sessionReservesLevel - 1);
+  const { create, fill } = start(levelFor.sessionReserves - 1);
   fill(withTtl(86_400));
   fill(withTtl(15));
   expect(Object.values(elections).some((terms) => create(terms))).toBe(false);
 });
 
 test('long sessions of many kinds leave the reserve for short sessions alone, and both reserves are limited', () => {
-  const { machine, fill } = start(sessionReservesLevel);
+  const { machine, fill } = start(levelFor.sessionReserves);
   for (let node = 0; fill({ ...withoutTtl, node: `worker-${node}` }) > 0; ) node++;
   expect(fill(withTtl(15))).toBeGreaterThan(3_000);
   expect(machine.state.sessions.used.bytes).toBeLessThanOrEqual(quotaBytes + 6 * 1024 ** 2);
@@ -75,7 +75,7 @@ test('long sessions of many kinds leave the reserve for short sessions alone, an
 
 test.each([1, 2, 3])('no session that the previous level accepts is refused, with the seed %i', (seed) => {
   const random = new SimulatedRandom(`sessions ${seed}`);
-  const [before, now] = [start(sessionReservesLevel - 1), start(sessionReservesLevel)];
+  const [before, now] = [start(levelFor.sessionReserves - 1), start(levelFor.sessionReserves)];
   const kinds = [...Object.values(floods), ...Object.values(elections)];
   const outcomes = new Set<string>();
   for (let step = 0; step < 2_000; step++) {

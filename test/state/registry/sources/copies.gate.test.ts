@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../../../src/shared/base/slices.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../../src/shared/replicated/machine.ts';
 import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
 import { asCopy } from '../../../../src/shared/replicated/sources/source-puts.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
-import { copiedDependenciesLevel, sourcesLevel } from '../../../../src/state/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../../../src/state/registry/sources/source-table.ts';
 import {
   bytesOf,
@@ -39,7 +39,7 @@ beforeEach(() => {
   machine = new MachineDriver();
   leases = {};
   machine.openTerm(1, false);
-  machine.apply({ type: 'raise-level', featureLevel: sourcesLevel });
+  machine.apply({ type: 'raise-level', featureLevel: levelFor.sources });
   machine.register('billing', 'local');
   open(remote('us'));
   change({ puts: [putOf('us', 'a'), putOf('us', 'b', { status: 'unhealthy' })], inSync: true });
@@ -54,7 +54,7 @@ describe('a copy', () => {
       return machine.state.catalog.find('maps', dependency) !== undefined;
     };
     expect(isAccepted('geo')).toBe(false);
-    machine.apply({ type: 'raise-level', featureLevel: copiedDependenciesLevel });
+    machine.apply({ type: 'raise-level', featureLevel: levelFor.copiedDependencies });
     expect([isAccepted('geo'), isAccepted('nowhere')]).toEqual([true, false]);
   });
 

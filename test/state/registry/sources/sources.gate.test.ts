@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { reasonOf } from '../../../../src/projections/history/change-reasons.ts';
 import { recordsJson } from '../../../../src/server/api/record-json.ts';
+import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../../src/shared/replicated/machine.ts';
 import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
 import { maxSources } from '../../../../src/shared/replicated/sources/sources.ts';
 import { newRecord } from '../../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../../src/state/registry/commands.ts';
-import { sourcesLevel } from '../../../../src/state/registry/levels.ts';
 import {
   captureOf,
   entry,
@@ -37,7 +37,7 @@ const leaseEnded = { type: 'source-refused', cause: 'lease-ended' };
 beforeEach(() => {
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  machine.apply({ type: 'raise-level', featureLevel: sourcesLevel });
+  machine.apply({ type: 'raise-level', featureLevel: levelFor.sources });
   leaseId = open('prod') ?? 0;
   change({ puts: [putOf('prod', 'a'), putOf('prod', 'b', { status: 'unhealthy' })], inSync: true });
 });

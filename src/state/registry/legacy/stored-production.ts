@@ -4,13 +4,13 @@
  * move in the entry that raises the feature level.
  */
 
-import { environmentIn } from '../../shared/replicated/consul/meta.ts';
-import { RegistryError } from '../../shared/replicated/errors.ts';
-import type { Registration } from '../../shared/replicated/records.ts';
-import { sealed } from '../../shared/replicated/validation/validation.ts';
-import type { ReadonlyCatalog } from './catalog/catalog.ts';
-import type { Row } from './catalog/rows.ts';
-import { storedProductionLevel } from './levels.ts';
+import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
+import { sealed } from '../../../shared/replicated/validation/validation.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import type { Row } from '../catalog/rows.ts';
 
 /** The instances of a source have no keys of Consul. They stay as they are, because only their source may change them. */
 function awaitsProduction({ registration }: Row): boolean {
@@ -32,8 +32,8 @@ export function movedToProduction(row: Row): Registration | undefined {
 }
 
 /** Keeps a registration with `prod` among the stored instances of its service, until the level moves them all. */
-export function keptWithStored(registration: Registration, catalog: ReadonlyCatalog, level: number): Registration {
-  if (level >= storedProductionLevel) return registration;
+export function keptWithStored(registration: Registration, catalog: ReadonlyCatalog, has: Capabilities): Registration {
+  if (has.storedProduction) return registration;
   const service = catalog.service(registration.name);
   const { environment, ...metadata } = registration.metadata;
   const isShort = registration.compat?.consul.meta.environment?.trim().toLowerCase() === 'prod';
