@@ -12,7 +12,7 @@ import { yieldsToCommand } from './yielding-previews.ts';
  */
 export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCommand>['type'], string>> = {
   heartbeats: 'Many callers share one command, so the member checks each heartbeat before it adds the lease.',
-  'report-checks': 'Only members send the results of probes.',
+  'report-checks': 'It names only leases. A member checks each result of a host agent before it adds the lease.',
   'create-token': 'It changes no instance.',
   'update-token': 'It changes no instance.',
   'invite-nodes': 'It changes no instance.',

@@ -276,9 +276,10 @@ export class LocalInstances {
 
   reportCheck(report: CheckReport): void {
     const { leaseId, position, revision, removes } = report;
-    const instance = this.#catalog.byLease(leaseId);
+    const instance = this.#catalog.headerOfLease(leaseId);
     if (instance?.checks?.[position]?.revision !== revision) return;
-    if (removes && removalByCheck(instance, position) <= this.#host.leaseMs) this.#remove(instance, 'expired');
+    if (removes && removalByCheck(instance, position) <= this.#host.leaseMs)
+      this.#remove(instanceOf(instance), 'expired');
     else this.#setResult(instance, position, report);
   }
 
