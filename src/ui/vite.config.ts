@@ -20,6 +20,7 @@ export default defineConfig({
   base: './',
   // This removes the parts of the client that only Node.js can run.
   define: { 'globalThis.process': 'undefined' },
+  resolve: { alias: { 'eventsource-parser': `${import.meta.dirname}/live/no-event-streams.ts` } },
   build: {
     outDir: '../../dist/ui',
     emptyOutDir: true,
