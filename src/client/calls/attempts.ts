@@ -152,7 +152,13 @@ export class Attempts {
     const { stop, end } = this.begin(signal);
     if (rules.outlivesClose) this.#underWay.delete(stop);
     try {
-      return await this.#attempts(options, rules, attempt, stop.signal);
+      const timeoutMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.timeoutMs);
+      const deadlineMs = this.nowMs() + timeoutMs + (rules.waitMs ?? 0);
+      // A read continues without a token if the token is late, so it keeps some of its time for the request.
+      const tokenMs = rules.isWrite ? timeoutMs : this.attemptMs(timeoutMs);
+      const authToken = await this.tokenFor(options, rules, tokenMs, stop.signal);
+      if (stop.signal.aborted) throw closedError();
+      return await this.#attempts(new CallProgress(options, rules, stop.signal, deadlineMs, authToken), attempt);
     } catch (error) {
       signal?.throwIfAborted();
       throw error;
@@ -176,89 +182,94 @@ export class Attempts {
     return { stop, end };
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #attempts<Result>(
-    options: CallOptions,
-    rules: Rules<Result>,
+    call: CallProgress<Result>,
     attempt: (member: RemoteMember, options: CallOptions) => Promise<Result>,
-    stop: AbortSignal,
   ): Promise<Result> {
-    const { waitMs = 0, isUnlimited = false } = rules;
-    const timeoutMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.timeoutMs);
-    const deadlineMs = this.nowMs() + timeoutMs + waitMs;
-    // A read continues without a token if the token is late, so it keeps some of its time for the request.
-    const tokenMs = rules.isWrite ? timeoutMs : this.attemptMs(timeoutMs);
-    const authToken = await this.tokenFor(options, rules, tokenMs, stop);
-    if (stop.aborted) throw closedError();
-    // A gateway passes on the address of its own client.
-    const { source } = options as ServedOptions;
-    const common = { requestId: sendable(options.requestId), authToken, signal: stop, ...(source && { source }) };
-    let mayHaveHappened = false;
-    let last: RegistryError | null = null;
-    let refusal: RegistryError | null = null;
-    const reasons = new Map<string, RegistryError>();
-    for (let failures = 0; failures < (this.#retries + 1) * this.members.count; failures++) {
-      if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
-      if (rules.outlivesClose ? this.#isDisconnected : this.#closing.signal.aborted) throw closedError();
+    const { rules, stop, deadlineMs, reasons } = call;
+    for (; call.failures < this.#maxAttempts; call.failures++) {
+      if (call.failures > 0 && !(await this.#mayRetry(call))) break;
+      this.#throwIfClosed(rules);
       // A write that is sent in the last moment would only have an unknown outcome.
       const mayWaitMs = Math.max(0, deadlineMs - this.nowMs() - minAttemptMs);
-      if (!isUnlimited && !(await this.#limit.enter(mayWaitMs, stop))) {
-        if (last === null && !stop.aborted) throw busyError();
-        break;
-      }
-      const known = failures === 0 ? this.members.chooseFirst() : this.members.choose(reasons);
+      if (!rules.isUnlimited && !(await this.#limit.enter(mayWaitMs, stop))) break;
+      const known = call.failures === 0 ? this.members.chooseFirst() : this.members.choose(reasons);
       const sentAtMs = this.nowMs();
       const leftMs = Math.max(1, deadlineMs - sentAtMs);
+      let error: RegistryError;
       try {
-        // The last attempt gets all the remaining time.
-        const isLast = failures + 1 === (this.#retries + 1) * this.members.count;
-        const timeoutMs = Math.ceil(isLast ? leftMs : Math.min(leftMs, waitMs + this.attemptMs(leftMs - waitMs)));
+        const timeoutMs = this.#allotTime(call, leftMs);
         const proofMs = known.isProven ? 0 : await this.members.prove(known, { timeoutMs, signal: stop });
-        const result = await attempt(known.member, { ...common, timeoutMs: Math.max(1, timeoutMs - proofMs) });
+        const result = await attempt(known.member, call.buildOptions(Math.max(1, timeoutMs - proofMs)));
         this.#worked(known);
         return result;
       } catch (thrown) {
-        last = asRegistryError(thrown);
-        reasons.set(known.address, last);
+        error = call.last = asRegistryError(thrown);
+        reasons.set(known.address, error);
       } finally {
-        if (!isUnlimited) this.#limit.leave();
+        if (!rules.isUnlimited) this.#limit.leave();
       }
-      const doneAlready = mayHaveHappened ? (rules.doneAlready?.(last) ?? null) : null;
+      const doneAlready = call.findEarlierResult(error);
       if (doneAlready !== null) return doneAlready;
-      if (last.code === 'unauthorized' && common.authToken === authToken) {
-        // The token can have been replaced and deleted since this call began. That is not the fault of the member.
-        common.authToken = (await this.tokenFor(options, read, this.attemptMs(leftMs), stop)) ?? authToken;
-        if (common.authToken !== authToken) {
-          failures--;
-          continue;
-        }
-      }
-      // Another member may still accept the request: only this address may have a wrong proxy, or only this member an
-      // old token.
-      const isResult = rules.expectsNotFound === true && isMembersNotFound(last);
-      const isMembersFault = (isForeign(last) && !isResult) || last.code === 'unauthorized';
-      if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
-        this.members.worked(known);
-        // These refusals say nothing about an earlier attempt.
-        if (mayHaveHappened && (isMembersFault || last.code === 'rate_limit_exceeded')) break;
-        throw last;
-      }
-      if (last.code === 'unauthorized' && !isForeign(last)) refusal = last;
-      if (rules.isWrite && last.code === 'outcome_unknown') mayHaveHappened = true;
-      if (stop.aborted) break;
-      this.members.failed(known, sentAtMs, last);
+      // A token that was replaced during the call is not the fault of the member.
+      if (call.mayRenewToken(error) && (await this.#renewToken(call, leftMs))) call.failures--;
+      else if (!this.#noteFailure(call, known, sentAtMs, error)) break;
     }
-    if (this.#closing.signal.aborted && !mayHaveHappened) throw closedError();
-    // A 401 is more useful to the caller than the later failures, which can come from members that are down or from the
-    // time limit.
-    throw refusal && !mayHaveHappened ? refusal : verdict(last, reasons, mayHaveHappened);
+    throw call.explainFailure(this.#closing.signal.aborted);
+  }
+
+  /** Discovery can change this number during a call. */
+  get #maxAttempts(): number {
+    return (this.#retries + 1) * this.members.count;
+  }
+
+  #throwIfClosed({ outlivesClose }: Rules<unknown>): void {
+    if (outlivesClose ? this.#isDisconnected : this.#closing.signal.aborted) throw closedError();
+  }
+
+  /** Returns the time limit of the next attempt. The last attempt gets all the remaining time. */
+  #allotTime({ failures, rules: { waitMs = 0 } }: CallProgress<unknown>, leftMs: number): number {
+    const isLast = failures + 1 === this.#maxAttempts;
+    return Math.ceil(isLast ? leftMs : Math.min(leftMs, waitMs + this.attemptMs(leftMs - waitMs)));
+  }
+
+  /**
+   * Asks for the token again, because it can have been replaced and deleted since the call began.
+   * @returns whether there is a new token
+   */
+  async #renewToken(call: CallProgress<unknown>, leftMs: number): Promise<boolean> {
+    const refused = call.authToken;
+    call.authToken = (await this.tokenFor(call.options, read, this.attemptMs(leftMs), call.stop)) ?? refused;
+    return call.authToken !== refused;
+  }
+
+  /**
+   * @returns whether the call may try another member
+   * @throws `error` if it is the result of the call
+   */
+  #noteFailure(call: CallProgress<unknown>, known: KnownMember, sentAtMs: number, error: RegistryError): boolean {
+    // Another member may still accept the request: only this address may have a wrong proxy, or only this member an old
+    // token.
+    const isResult = call.rules.expectsNotFound === true && isMembersNotFound(error);
+    const isMembersFault = (isForeign(error) && !isResult) || error.code === 'unauthorized';
+    if (!isWorthAnother(error) && !(isMembersFault && call.failures + 1 < this.members.count)) {
+      this.members.worked(known);
+      // These refusals say nothing about an earlier attempt.
+      if (call.mayHaveHappened && (isMembersFault || error.code === 'rate_limit_exceeded')) return false;
+      throw error;
+    }
+    if (error.code === 'unauthorized' && !isForeign(error)) call.refusal = error;
+    if (call.rules.isWrite && error.code === 'outcome_unknown') call.mayHaveHappened = true;
+    if (call.stop.aborted) return false;
+    this.members.failed(known, sentAtMs, error);
+    return true;
   }
 
   /**
    * Waits until a member may get another attempt. Choose the member afterwards: discovery can remove one during the wait.
    * @returns false if the call should fail instead
    */
-  async #mayRetry(last: RegistryError | null, deadlineMs: number, stop: AbortSignal): Promise<boolean> {
+  async #mayRetry({ last, deadlineMs, stop }: CallProgress<unknown>): Promise<boolean> {
     const known = this.members.choose();
     // No member works. A member that sends `Retry-After` is overloaded or has no leader, so retries must not add to its
     // load.
@@ -308,6 +319,60 @@ export class Attempts {
 
   nowMs(): number {
     return this.facilities.monotonicMs();
+  }
+}
+
+/** One call, and what its failed attempts have shown so far. */
+class CallProgress<Result> {
+  readonly options: CallOptions;
+  readonly rules: Rules<Result>;
+  readonly stop: AbortSignal;
+  readonly deadlineMs: number;
+  authToken: string | undefined;
+  failures = 0;
+  /** Whether a member may have carried out the write without confirming it. */
+  mayHaveHappened = false;
+  last: RegistryError | null = null;
+  /** The latest 401 of a member. */
+  refusal: RegistryError | null = null;
+  /** The latest error of each address. */
+  readonly reasons = new Map<string, RegistryError>();
+  readonly #firstToken: string | undefined;
+
+  constructor(options: CallOptions, rules: Rules<Result>, stop: AbortSignal, deadlineMs: number, authToken?: string) {
+    this.options = options;
+    this.rules = rules;
+    this.stop = stop;
+    this.deadlineMs = deadlineMs;
+    this.authToken = this.#firstToken = authToken;
+  }
+
+  buildOptions(timeoutMs: number): CallOptions {
+    // A gateway passes on the address of its own client.
+    const { requestId, source } = this.options as ServedOptions;
+    const { authToken, stop } = this;
+    return { requestId: sendable(requestId), authToken, signal: stop, ...(source && { source }), timeoutMs };
+  }
+
+  /** Returns the result of the call if this error shows that an earlier attempt has succeeded. */
+  findEarlierResult(error: RegistryError): Result | null {
+    return this.mayHaveHappened ? (this.rules.doneAlready?.(error) ?? null) : null;
+  }
+
+  /** A call changes its token at most once. */
+  mayRenewToken({ code }: RegistryError): boolean {
+    return code === 'unauthorized' && this.authToken === this.#firstToken;
+  }
+
+  /** Returns the error of a call that makes no further attempt. */
+  explainFailure(isClosed: boolean): RegistryError {
+    // Only the limit of requests keeps a call from its first attempt.
+    if (this.last === null && !this.stop.aborted) return busyError();
+    if (this.mayHaveHappened) return verdict(this.last, this.reasons, true);
+    if (isClosed) return closedError();
+    // A 401 is more useful to the caller than the later failures, which can come from members that are down or from the
+    // time limit.
+    return this.refusal ?? verdict(this.last, this.reasons, false);
   }
 }
 

@@ -32,6 +32,17 @@ export interface WatchCallOptions extends WatchOptions {
   readonly knownVisibility?: string | undefined;
 }
 
+/** What the attempts of one watch have shown so far. */
+interface WatchAttempts {
+  /** When the watch gives up. The time is infinite once the watch has begun, or waits for a leader. */
+  deadlineMs: number;
+  hasBegun: boolean;
+  /** The latest error of each address. */
+  readonly reasons: Map<string, RegistryError>;
+  /** The addresses at which another server than a member has refused the watch. */
+  readonly foreign: Set<KnownMember>;
+}
+
 /** Continues each watch at another member when one fails. */
 export class Watches {
   readonly #attempts: Attempts;
@@ -78,7 +89,6 @@ export class Watches {
     }
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *#streams(
     position: WatchPosition,
     options: WatchCallOptions,
@@ -86,55 +96,61 @@ export class Watches {
   ): AsyncGenerator<StreamedEvent, void> {
     const patienceMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.#attempts.timeoutMs);
     const deadlineMs = this.#attempts.nowMs() + patienceMs;
-    let hasBegun = false;
-    let isPatient = false;
-    let last: RegistryError | null = null;
-    const reasons = new Map<string, RegistryError>();
-    const foreign = new Set<KnownMember>();
+    const progress: WatchAttempts = { deadlineMs, hasBegun: false, reasons: new Map(), foreign: new Set() };
     while (!stop.aborted) {
-      // The first attempt does not wait for the member's pause, because the member may work again since an earlier call
-      // failed.
-      if (last !== null) {
-        const leftMs = hasBegun || isPatient ? Number.POSITIVE_INFINITY : deadlineMs - this.#attempts.nowMs();
-        const restMs = this.#members.restMs(this.#members.choose());
-        if (leftMs > 0) await sleep(this.#facilities, Math.min(leftMs, restMs), stop);
-        if (stop.aborted) return;
-        if (leftMs <= restMs) throw verdict(last, reasons, false);
-      }
-      // Discovery can have removed a member during the wait.
+      // The member is chosen for each attempt, because discovery can have removed a member during the wait.
       const known = this.#members.choose();
       const sentAtMs = this.#attempts.nowMs();
-      last = new RegistryError('service_unavailable', `${known.address} ended the watch, or did not respond.`);
+      let error = new RegistryError('service_unavailable', `${known.address} ended the watch, or did not respond.`);
       try {
         for await (const event of this.#stream(known, position, options, stop)) {
           // A program that only watches needs the new addresses of members, too.
           void this.#members.discover(known);
           // The signal can be aborted between two events that arrived together.
           if (stop.aborted) return;
-          hasBegun = true;
+          progress.hasBegun = true;
+          progress.deadlineMs = Number.POSITIVE_INFINITY;
           yield event;
         }
       } catch (thrown) {
-        if (stop.aborted) return;
-        last = asRegistryError(thrown);
-        if (isForeign(last)) foreign.add(known);
-        // If a proxy has refused the watch, another address may still lead to a member.
-        const hasOther = isForeign(last) && foreign.size < this.#members.count;
-        const mayBegin = isWorthAnother(last) || isFull(last) || hasOther;
-        if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;
+        error = asRegistryError(thrown);
       }
       if (stop.aborted) return;
-      reasons.set(known.address, last);
-      this.#members.failed(known, sentAtMs, last);
-      if (!hasBegun && isFull(last)) {
-        // The discovery finds further members for the next call, in case the client knows only this member.
-        void this.#members.discover(known);
-        if (this.#members.choose().failures > 0) throw last;
-      }
+      this.#noteFailure(progress, known, sentAtMs, error);
       // An error has `details.code` only if no connection was established.
-      if (options.waitsForLeader && last.details?.code === undefined) isPatient = true;
-      options.onInterrupted?.(last);
+      if (options.waitsForLeader && error.details?.code === undefined) progress.deadlineMs = Number.POSITIVE_INFINITY;
+      options.onInterrupted?.(error);
+      // The first attempt does not wait for the member's pause, because the member may work again since an earlier call
+      // failed.
+      if (!stop.aborted) await this.#waitForMember(progress, error, stop);
     }
+  }
+
+  /** @throws `error` if no other member can continue the watch */
+  #noteFailure(progress: WatchAttempts, known: KnownMember, sentAtMs: number, error: RegistryError): void {
+    const { hasBegun, reasons, foreign } = progress;
+    if (isForeign(error)) foreign.add(known);
+    // If a proxy has refused the watch, another address may still lead to a member.
+    const hasOther = isForeign(error) && foreign.size < this.#members.count;
+    const mayBegin = isWorthAnother(error) || isFull(error) || hasOther;
+    if (hasBegun ? isWrongQuery(error) : !mayBegin) throw error;
+    reasons.set(known.address, error);
+    this.#members.failed(known, sentAtMs, error);
+    if (hasBegun || !isFull(error)) return;
+    // The discovery finds further members for the next call, in case the client knows only this member.
+    void this.#members.discover(known);
+    if (this.#members.choose().failures > 0) throw error;
+  }
+
+  /**
+   * Waits until the pause of the best member has ended.
+   * @throws RegistryError `service_unavailable` if the time for the first event ends before that
+   */
+  async #waitForMember({ deadlineMs, reasons }: WatchAttempts, last: RegistryError, stop: AbortSignal): Promise<void> {
+    const leftMs = deadlineMs - this.#attempts.nowMs();
+    const restMs = this.#members.restMs(this.#members.choose());
+    if (leftMs > 0) await sleep(this.#facilities, Math.min(leftMs, restMs), stop);
+    if (leftMs <= restMs && !stop.aborted) throw verdict(last, reasons, false);
   }
 
   /** The events of one member, which must send the first one soon and may not be silent for long afterwards. */
