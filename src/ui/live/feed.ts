@@ -320,7 +320,6 @@ export class Feed {
     }
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #refresh(key: string, shared: SharedView): Promise<void> {
     if (shared.isBusy || shared.view.method === 'status') return;
     shared.isBusy = true;
@@ -328,36 +327,41 @@ export class Feed {
     while (shared.ports.size > 0 && (isOutdated(shared) || everyMs !== undefined)) {
       if (!isOutdated(shared)) await pauseAfter(shared, everyMs ?? 0, shared.outdated.signal);
       await pauseAfter(shared, refreshEveryMs);
-      shared.readAtMs = performance.now();
-      shared.outdated = new AbortController();
-      const beganAtMs = Date.now();
-      const hadNoLeader = this.#hasNoLeader;
-      const { signal } = this.#sameLeader;
-      try {
-        const { update, revision } = await this.#read(key, shared, signal);
-        // Some calls ignore the signal, so discard a result that arrives after the leader has changed.
-        signal.throwIfAborted();
-        // Repeat a read that began before the cluster regained its leader, even the first read of a view. Otherwise the
-        // page would show "No leader" until the registry changes.
-        if (shared.readAtMs < this.#ledAgainAtMs) shared.outdated.abort();
-        else if (revision >= this.#revision && everyMs === undefined) shared.outdated = new AbortController();
-        shared.isSlow = performance.now() - shared.readAtMs > slowFromMs;
-        this.#publish(shared, update, revision, beganAtMs);
-        const { ledAtMs, heardAtMs } = this.#connection;
-        if (ledAtMs < heardAtMs && this.#isLed) this.#connected({ ledAtMs: heardAtMs });
-      } catch (error) {
-        // The page keeps its old value. Mark the view for another attempt, because without a leader no change would
-        // trigger one.
-        shared.outdated.abort();
-        if (signal.aborted) continue;
-        shared.failure = errorText(error);
-        shared.isSlow = true;
-        const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
-        if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
-        await sleep(systemFacilities, monitorEveryMs, this.#retry.signal);
-      }
+      await this.#refreshOnce(key, shared);
     }
     shared.isBusy = false;
+  }
+
+  /** Reads a view and sends it to its pages. After a failure, it waits until the next attempt is due. */
+  async #refreshOnce(key: string, shared: SharedView): Promise<void> {
+    shared.readAtMs = performance.now();
+    shared.outdated = new AbortController();
+    const beganAtMs = Date.now();
+    const hadNoLeader = this.#hasNoLeader;
+    const { signal } = this.#sameLeader;
+    try {
+      const { update, revision } = await this.#read(key, shared, signal);
+      // Some calls ignore the signal, so discard a result that arrives after the leader has changed.
+      signal.throwIfAborted();
+      // Repeat a read that began before the cluster regained its leader, even the first read of a view. Otherwise the
+      // page would show "No leader" until the registry changes.
+      if (shared.readAtMs < this.#ledAgainAtMs) shared.outdated.abort();
+      else if (revision >= this.#revision && shared.view.everyMs === undefined) shared.outdated = new AbortController();
+      shared.isSlow = performance.now() - shared.readAtMs > slowFromMs;
+      this.#publish(shared, update, revision, beganAtMs);
+      const { ledAtMs, heardAtMs } = this.#connection;
+      if (ledAtMs < heardAtMs && this.#isLed) this.#connected({ ledAtMs: heardAtMs });
+    } catch (error) {
+      // The page keeps its old value. Mark the view for another attempt, because without a leader no change would
+      // trigger one.
+      shared.outdated.abort();
+      if (signal.aborted) return;
+      shared.failure = errorText(error);
+      shared.isSlow = true;
+      const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
+      if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
+      await sleep(systemFacilities, monitorEveryMs, this.#retry.signal);
+    }
   }
 
   #publish(shared: SharedView, update: ViewUpdate, revision: number, upToDateAtMs: number): void {

@@ -200,11 +200,9 @@ interface RowProps extends LeaseProps {
   readonly isRemoved: boolean;
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function Row(props: RowProps) {
-  const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
-  const { calls } = props;
-  const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;
+  const { service, instance, nextRemovalAt, calls, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
+  const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const node = nodeNameOf(instance);
   const label = instanceLabel(instance);
@@ -244,23 +242,26 @@ function Row(props: RowProps) {
         {removal || (endsWithLease(instance) ? !calls && <Lease {...lease} /> : <Upkeep instance={instance} />)}
       </td>
       <td class="number health">
-        {calls ? (
-          <span class={calls.colour}>{calls.text}</span>
-        ) : isFailing && status === 'up' ? (
-          <span class="warn">keeps failing</span>
-        ) : presumed ? (
-          <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>
-            {presumptionTexts[presumed]}
-          </span>
-        ) : hasOwnHeartbeats(instance) ? (
-          <Heartbeat instance={lease.instance} />
-        ) : (
-          <Health instance={instance} />
-        )}
+        <Condition {...props} />
         {removal && <div class="without-lease">{removal}</div>}
       </td>
     </tr>
   );
+}
+
+/** Shows the most important fact about the health of an instance. */
+function Condition({ instance, calls, isFailing }: RowProps) {
+  const { status, presumed } = instance;
+  if (calls) return <span class={calls.colour}>{calls.text}</span>;
+  if (isFailing && status === 'up') return <span class="warn">keeps failing</span>;
+  if (presumed) {
+    return (
+      <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>
+        {presumptionTexts[presumed]}
+      </span>
+    );
+  }
+  return hasOwnHeartbeats(instance) ? <Heartbeat instance={withoutProbes(instance)} /> : <Health instance={instance} />;
 }
 
 /** Marks the service's leader, and the other candidates, in the list of instances. */

@@ -103,7 +103,34 @@ function hasNoInstances({ instances, environments }: Problem, environment: strin
   return environments.some((each) => each.environment === environment && each.instances === 0);
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+/** Finds the services that the catalog does not list for this query, because they have lost their instances. */
+function useGoneServices(query: Query, problems: readonly Problem[], services: readonly ServiceSummary[]) {
+  const used = filters.filter((filter) => query[filter]);
+  // List services without instances only if every filter can be applied to them. Only their names and environments are
+  // known, and that they need attention.
+  const isWithGone = used.every(
+    (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
+  );
+  const listed = useMemo(() => new Set(used.length > 0 ? services.map(({ name }) => name) : []), [services, query]);
+  const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
+  const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
+  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
+  // The overview does not always name the environments of the instances that a service has lost.
+  const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
+    instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
+  // A service that has left production may match too: its remaining instances can have another owner or other tags.
+  const hasLeftProduction = (problem: Problem) =>
+    !isWithGone && !query.environment && hasNoInstances(problem, 'production');
+  const unlisted = problems.filter(
+    (problem) => isGone(problem) || (isCandidate(problem) && (mayHaveLeft(problem) || hasLeftProduction(problem))),
+  );
+  const leftEnvironment = query.environment ?? (unlisted.some(({ instances }) => instances > 0) ? 'production' : null);
+  // Count the services without instances that the filters cannot test, for example because their owners are unknown.
+  // Without a notice, a team that filters by owner would miss its services that are completely down.
+  const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
+  return { gone, mayMatch, leftEnvironment };
+}
+
 export default function ServicesPage({ query: given }: { readonly query: Query }) {
   const query = useMemo(() => withLongNames(given), [given]);
   const { value: overview } = useView('overview', []);
@@ -123,16 +150,8 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
     () => (isOnlyProblems ? found?.services.filter(({ name }) => problemOf.has(name)) : found?.services) ?? [],
     [found, isOnlyProblems && problemOf],
   );
-  const used = filters.filter((filter) => query[filter]);
-  // List services without instances only if every filter can be applied to them. Only their names and environments are
-  // known, and that they need attention.
-  const isWithGone = used.every(
-    (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
-  );
-  const listed = useMemo(() => new Set(used.length > 0 ? services.map(({ name }) => name) : []), [services, query]);
-  const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
-  const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
-  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
+  const isFiltered = filters.some((filter) => query[filter]);
+  const { gone, ...lost } = useGoneServices(query, problems, services);
   if (!overview || !all) return <Loading />;
   if (all.total === 0 && overview.problems_total === 0 && peers.length === 0) {
     return (
@@ -141,56 +160,29 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
       </h1>
     );
   }
-  // The overview does not always name the environments of the instances that a service has lost.
-  const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
-    instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
-  // A service that has left production may match too: its remaining instances can have another owner or other tags.
-  const hasLeftProduction = (problem: Problem) =>
-    !isWithGone && !query.environment && hasNoInstances(problem, 'production');
-  const unlisted = problems.filter(
-    (problem) => isGone(problem) || (isCandidate(problem) && (mayHaveLeft(problem) || hasLeftProduction(problem))),
-  );
-  const leftEnvironment = query.environment ?? (unlisted.some(({ instances }) => instances > 0) ? 'production' : null);
-  // Count the services without instances that the filters cannot test, for example because their owners are unknown.
-  // Without a notice, a team that filters by owner would miss its services that are completely down.
-  const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
   const request = requestFor(asked, problems, found?.total ?? 0);
+  const countMatches = (total: number) => {
+    if (query.status === needsAttention) return counted(services.length + gone.length, 'service');
+    return isPeer ? counted(total, 'service') : `${count(total + gone.length)} of ${count(numberOfServices(overview))}`;
+  };
+  const asksForProblems = query.status === needsAttention && !isPeer;
   return (
     <>
       <Headline overview={overview} />
       <Tools request={request} ignored={unknownParameters(query, [...filters, 'sort'])}>
         <Filters query={query} all={all.services} />
-        {used.length > 0 && !error && (
+        {isFiltered && !error && (
           <span class="soft" role="status">
-            {!found || !isCurrent
-              ? '…'
-              : query.status === needsAttention
-                ? counted(services.length + gone.length, 'service')
-                : isPeer
-                  ? counted(found.total, 'service')
-                  : `${count(found.total + gone.length)} of ${count(numberOfServices(overview))}`}
+            {found && isCurrent ? countMatches(found.total) : '…'}
           </span>
         )}
       </Tools>
-      {error && (
+      {error ? (
         <p class="bad" role="alert">
           {error.message}
         </p>
-      )}
-      {query.environment && !error && problems.some(({ instances_expired }) => instances_expired > 0) && (
-        <p class="soft">Removed instances are counted in all environments.</p>
-      )}
-      {isPeer && !error && <p class="soft">These are the copies of the services in the peer region {query.region}.</p>}
-      {(query.version || asked.region) && !error && (
-        <p class="soft">
-          Only registered instances match a version or region. Each row counts all instances of its service.
-        </p>
-      )}
-      {mayMatch > 0 && !error && (
-        <p class="soft links">
-          {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
-          well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
-        </p>
+      ) : (
+        <FilterNotes query={asked} problems={problems} isPeer={isPeer} {...lost} />
       )}
       {found && (
         <ServiceTable
@@ -202,15 +194,13 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
         />
       )}
       {!found && !error && <Loading />}
-      {used.length > 0 && found && isCurrent && services.length + gone.length === 0 && (
+      {isFiltered && found && isCurrent && services.length + gone.length === 0 && (
         <p class="links none">
-          {query.status === needsAttention && !isPeer && problems.length === 0
-            ? 'No service needs attention.'
-            : 'No matching services.'}{' '}
+          {asksForProblems && problems.length === 0 ? 'No service needs attention.' : 'No matching services.'}{' '}
           <a href={linkTo('services', null, { sort: query.sort })}>Show all</a>
         </p>
       )}
-      {query.status === needsAttention && !isPeer && problems.length < overview.problems_total && (
+      {asksForProblems && problems.length < overview.problems_total && (
         <p class="soft none">
           Only {count(problems.length)} of the {count(overview.problems_total)} problems are listed.
         </p>
@@ -219,6 +209,38 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
         <p class="soft none">
           These are the first {count(found.services.length)} of {counted(found.total, 'service')}. Use the filters to
           find the others.
+        </p>
+      )}
+    </>
+  );
+}
+
+interface FilterNotesProps {
+  /** The query as `withDatacenter` returns it. */
+  readonly query: Query;
+  readonly problems: readonly Problem[];
+  readonly isPeer: boolean;
+  readonly mayMatch: number;
+  readonly leftEnvironment: string | null;
+}
+
+/** Explains what the chosen filters cannot show. */
+function FilterNotes({ query, problems, isPeer, mayMatch, leftEnvironment }: FilterNotesProps) {
+  return (
+    <>
+      {query.environment && problems.some(({ instances_expired }) => instances_expired > 0) && (
+        <p class="soft">Removed instances are counted in all environments.</p>
+      )}
+      {isPeer && <p class="soft">These are the copies of the services in the peer region {query.datacenter}.</p>}
+      {(query.version || query.region) && (
+        <p class="soft">
+          Only registered instances match a version or region. Each row counts all instances of its service.
+        </p>
+      )}
+      {mayMatch > 0 && (
+        <p class="soft links">
+          {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
+          well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
         </p>
       )}
     </>

@@ -91,21 +91,24 @@ export function SearchBox() {
     if (selected === null) select(first);
   }, [isComplete, text, first]);
   const position = hits.findIndex(({ link }) => link === (selected ?? first));
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  const enter = () => {
+    if (selected === null) setEnteredAtMs(isComplete ? 0 : Date.now());
+    else if (hits[position]) open(selected);
+  };
+  const leave = () => {
+    const before = origin.current;
+    change('');
+    field.current?.blur();
+    if (before instanceof HTMLElement) before.focus({ preventScroll: true });
+  };
   const press = (event: KeyboardEvent) => {
     // While an input method composes text, such as Japanese, the arrow keys and Enter choose between its suggestions.
     if (event.isComposing) return;
     if (event.key === 'ArrowDown') select(hits[(position + 1) % hits.length]?.link ?? null);
     else if (event.key === 'ArrowUp') select(hits.at(Math.max(position, 0) - 1)?.link ?? null);
-    else if (event.key === 'Enter') {
-      if (selected === null) setEnteredAtMs(isComplete ? 0 : Date.now());
-      else if (hits[position]) open(selected);
-    } else if (event.key === 'Escape') {
-      const before = origin.current;
-      change('');
-      field.current?.blur();
-      if (before instanceof HTMLElement) before.focus({ preventScroll: true });
-    } else return;
+    else if (event.key === 'Enter') enter();
+    else if (event.key === 'Escape') leave();
+    else return;
     event.preventDefault();
   };
   return (
