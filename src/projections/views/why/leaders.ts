@@ -9,7 +9,6 @@ import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.t
 import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
-import { mergedElectionsLevel } from '../../../state/registry/levels.ts';
 import type { RegistryState } from '../../../state/registry/registry-state.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
@@ -56,7 +55,7 @@ export async function findLeaders(
   budget: ReadBudget,
 ): Promise<readonly Leadership[]> {
   const { service, revision } = inquiry;
-  const isMerged = state.position.featureLevel >= mergedElectionsLevel;
+  const isMerged = state.position.has.mergedElections;
   const keyOf = (instance: Instance) => (isMerged ? electionOf(environmentOf(instance)) : environmentOf(instance));
   const groups = await reader.run(groupingCandidates(past, inquiry, keyOf));
   const isComplete = () => [...groups.byElection.values()].every(({ last }) => last);
