@@ -9,13 +9,13 @@ import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
 import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
-import { withoutBoundary } from '../../../src/state/registry/environment-boundary.ts';
 import { runsLevel } from '../../../src/state/registry/levels.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { sample } from '../../fields/samples.ts';
 import { captureOf, entry } from '../../harness/machine-driver.ts';
 import { claimIdOf, sessionRequest } from './locks/lock-commands.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
+import { withoutBoundary } from './without-boundary.ts';
 
 const names = ['billing', 'orders', 'users', 'billing-archive', '0'] as const;
 const ids = ['1', '2', '10', 'a', 'B', 'b-1'] as const;
