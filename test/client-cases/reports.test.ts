@@ -1,6 +1,8 @@
 /**
  * Each step of a case changes instances, makes attempts, and waits for 10 s unless it has `wait_ms`. It then expects the
  * lines of `report`, or no report. A line has the instance, its failures and calls, the kind of failure, and the unsent calls.
+ * It ends with the failures and the number of the first attempts if they differ from those of all attempts, and with "mixed".
+ * An entry of `attempts` makes calls without retries. One of `calls` begins at an instance, and has an outcome for each attempt.
  * In a step with `older`, the member is of that release, and must refuse `refused` reports, which is 0 by default.
  */
 
@@ -10,13 +12,14 @@ import { Balancer, type Target } from '../../src/client/by-name/balancer.ts';
 import { BalancedCall } from '../../src/client/by-name/call.ts';
 import type { Outcome } from '../../src/client/by-name/outcomes.ts';
 import { Reporter } from '../../src/client/by-name/reporter.ts';
-import type { CallReport } from '../../src/shared/model/causes/call-reports.ts';
+import type { CallReport, InstanceCalls } from '../../src/shared/model/causes/call-reports.ts';
 import { type ErrorCode, RegistryError } from '../../src/shared/replicated/errors.ts';
 import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 
 interface Step {
   change?: Record<string, object>;
   attempts?: [instance: string, count: number, outcome: Outcome][];
+  calls?: [instance: string, count: number, outcomes: Outcome[]][];
   timers?: number;
   wait_ms?: number;
   error?: ErrorCode;
@@ -30,6 +33,24 @@ const cases = JSON.parse(readFileSync(new URL('report-cases.json', import.meta.u
   nameless?: boolean;
   steps: Step[];
 }[];
+
+const fieldsByRelease: [release: string, added: string[]][] = [
+  ['0.7.0', ['unsent', 'shortage']],
+  ['0.8.0', ['first_attempts', 'first_failures', 'mixed_failures']],
+];
+
+function formatLine(counts: InstanceCalls, isToOlderMember: boolean): string {
+  const { name, id, failures, calls, failure, unsent, shortage, first_attempts, first_failures } = counts;
+  const differs = !isToOlderMember && (first_attempts !== calls || first_failures !== failures);
+  const parts = [
+    `${name}/${id} ${failures}/${calls}`,
+    failure,
+    unsent && `${unsent} without ${shortage}`,
+    differs && `first ${first_failures}/${first_attempts}`,
+    counts.mixed_failures && 'mixed',
+  ];
+  return parts.filter(Boolean).join(' ');
+}
 
 class Scene {
   nowMs = 0;
@@ -50,7 +71,10 @@ class Scene {
     const send = async (report: CallReport) => {
       const known = [undefined, 'connection', 'timeout', '502', '503', '504'];
       const hasNewKind = this.older === '0.5.0' && !report.instances.every(({ failure }) => known.includes(failure));
-      if (hasNewKind || (this.older && report.instances.some((each) => 'unsent' in each || 'shortage' in each))) {
+      const unknown = fieldsByRelease.flatMap(([release, fields]) =>
+        this.older && this.older < release ? fields : [],
+      );
+      if (hasNewKind || report.instances.some((each) => unknown.some((field) => field in each))) {
         this.refused++;
         throw new RegistryError('validation_error', 'Unknown kind.');
       }
@@ -77,26 +101,33 @@ class Scene {
     return balancer;
   }
 
-  async play({ change = {}, attempts = [], timers, wait_ms = 10_000, error, older }: Step): Promise<string[][]> {
+  async play({
+    change = {},
+    attempts = [],
+    calls = [],
+    timers,
+    wait_ms = 10_000,
+    error,
+    older,
+  }: Step): Promise<string[][]> {
     [this.error, this.older, this.refused] = [error, older, 0];
     for (const [key, fields] of Object.entries(change)) this.list(key, fields);
     for (const [session, count, outcome] of attempts) {
       const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', isBodyUsed: () => true, session };
       for (let each = 0; each < count; each++) new BalancedCall(this.list(session), facts).repeatsAfter(outcome);
     }
+    for (const [key, count, outcomes] of calls) {
+      const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', session: key };
+      for (let each = 0; each < count; each++) {
+        const call = new BalancedCall(this.list(key), facts);
+        expect(outcomes.findIndex((outcome) => !call.repeatsAfter(outcome))).toBe(outcomes.length - 1);
+      }
+    }
     if (timers !== undefined) expect(this.timers).toHaveLength(timers);
     this.nowMs += wait_ms;
     while (this.timers[0] && this.timers[0].atMs <= this.nowMs) this.timers.shift()?.run();
     await new Promise(setImmediate);
-    return this.reports
-      .splice(0)
-      .map(({ instances }) =>
-        instances.map(({ name, id, failures, calls, failure, unsent, shortage }) =>
-          [`${name}/${id} ${failures}/${calls}`, failure, unsent && `${unsent} without ${shortage}`]
-            .filter(Boolean)
-            .join(' '),
-        ),
-      );
+    return this.reports.splice(0).map(({ instances }) => instances.map((each) => formatLine(each, Boolean(older))));
   }
 }
 

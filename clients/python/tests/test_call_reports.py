@@ -19,9 +19,14 @@ from chora_manifest_client.testing import TestRegistry
 
 CASES = json.loads((support.PROJECT / "../../test/client-cases/report-cases.json").read_text(encoding="utf-8"))
 
+FIELDS_BY_RELEASE = {"0.7.0": ("unsent", "shortage"), "0.8.0": ("first_attempts", "first_failures", "mixed_failures")}
 
-def line_of(counts: Any) -> str:
+
+def line_of(counts: Any, is_to_older_member: bool) -> str:
     parts = {"name": "{name}/{id} {failures}/{calls}", "failure": "{failure}", "unsent": "{unsent} without {shortage}"}
+    if not is_to_older_member and (counts["first_attempts"], counts["first_failures"]) != (counts["calls"], counts["failures"]):
+        parts["first_attempts"] = "first {first_failures}/{first_attempts}"
+    parts["mixed_failures"] = "mixed"
     return " ".join(text.format_map(counts) for field, text in parts.items() if field in counts)
 
 
@@ -44,10 +49,11 @@ class Scene:
     def send(self, report: Any) -> None:
         known = (None, "connection", "timeout", "502", "503", "504")
         has_new_kind = self.older == "0.5.0" and any(each.get("failure") not in known for each in report["instances"])
-        if has_new_kind or (self.older and any("unsent" in each or "shortage" in each for each in report["instances"])):
+        unknown = [field for release, added in FIELDS_BY_RELEASE.items() if "" < self.older < release for field in added]
+        if has_new_kind or any(field in each for each in report["instances"] for field in unknown):
             self.refused += 1
             raise ValidationError("validation_error", "Unknown kind.")
-        self.reports.append(list(map(line_of, report["instances"])))
+        self.reports.append([line_of(each, bool(self.older)) for each in report["instances"]])
         if self.error:
             raise ManifestError(self.error, "Refused.", retryable=self.error == "service_unavailable")
 
@@ -77,6 +83,10 @@ class Rules(unittest.TestCase):
         for key, count, outcome in step.get("attempts", ()):
             for _ in range(count):
                 Call(scene.listed(key, {}), "GET", "/", "", False, key).end(outcome)
+        for key, count, outcomes in step.get("calls", ()):
+            for _ in range(count):
+                call = Call(scene.listed(key, {}), "GET", "/", "", False, key)
+                self.assertEqual([call.repeats_after(each) for each in outcomes].index(False), len(outcomes) - 1)
         if "timers" in step:
             self.assertEqual(len(scene.timers), step["timers"], step)
         scene.now += step.get("wait_ms", 10_000) / 1_000

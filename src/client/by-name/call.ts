@@ -54,6 +54,8 @@ export class BalancedCall {
   #hasReconnected = false;
   #mayResume = false;
   #hasResumed = false;
+  /** Reports count a call at the instance of its first attempt. An attempt that the caller could not send is not the first. */
+  #isFirstAttempt = true;
 
   /** @throws RegistryError `service_not_found` if the service has no instance that can be called */
   constructor(balancer: Balancer, facts: RequestFacts) {
@@ -184,7 +186,14 @@ export class BalancedCall {
     this.#target.breaker.inFlight--;
     if (outcome === 'cancelled') return;
     const linked = this.#linked?.is(this.#target) ? this.#linked : undefined;
-    (linked?.balancer ?? this.#balancer).note(this.#target, this.#request, outcome, linked !== undefined);
+    (linked?.balancer ?? this.#balancer).note(
+      this.#target,
+      this.#request,
+      outcome,
+      linked !== undefined,
+      this.#isFirstAttempt,
+    );
+    this.#isFirstAttempt &&= isShortage(outcome);
     // Only a retry that fails is paid for. Otherwise the crash of an instance with many open calls would use up the budget.
     if (isUnserved(outcome) && this.#isOnBudget) budget.take();
     else if (typeof outcome === 'number' && !isUnserved(outcome)) budget.succeeded();

@@ -8,8 +8,12 @@ const olderKinds: Partial<Record<CallFailure, CallFailure | null>> = {
   500: null,
 };
 
-/** The first step leaves what 0.6.0 knows, and the second what 0.5.0 knows. Each returns the same object if it can. */
-const downgrades: readonly ((counts: InstanceCalls) => InstanceCalls)[] = [withoutShortage, withOlderKind];
+/** The steps leave what 0.7.0, 0.6.0 and 0.5.0 know. Each returns the same object if it can. */
+const downgrades: readonly ((counts: InstanceCalls) => InstanceCalls)[] = [
+  withoutFirstAttempts,
+  withoutShortage,
+  withOlderKind,
+];
 
 /** An older member or gateway refuses a whole report for one thing that it does not know. So it gets an older form. */
 export class CompatibleSender {
@@ -33,8 +37,8 @@ export class CompatibleSender {
         if (await this.#isAccepted({ caller, instances })) return;
         this.#untilMs[step] = nowMs + this.#retryMs;
       }
-      instances = older.filter(({ calls }) => calls > 0);
-      if (!instances.some(({ failures }) => failures > 0)) return;
+      instances = older.filter(({ calls, unsent }) => calls > 0 || unsent);
+      if (!instances.some(({ failures, unsent }) => failures > 0 || unsent)) return;
     }
     await this.#send({ caller, instances });
   }
@@ -48,6 +52,11 @@ export class CompatibleSender {
       throw error;
     }
   }
+}
+
+function withoutFirstAttempts(given: InstanceCalls): InstanceCalls {
+  const { first_attempts, first_failures: _failures, mixed_failures: _mixed, ...counts } = given;
+  return first_attempts === undefined ? given : counts;
 }
 
 function withoutShortage(given: InstanceCalls): InstanceCalls {

@@ -17,6 +17,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { AttemptListener, Balancer, Target } from './balancer.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
+import { addFirstAttempts, FirstAttempts } from './first-attempts.ts';
 import { isShortage } from './outcomes.ts';
 import { CompatibleSender } from './report-sender.ts';
 
@@ -39,6 +40,7 @@ export interface ReporterSettings {
 /** The attempts at one instance. */
 class Tally {
   readonly #target: Target;
+  readonly #first = new FirstAttempts();
   #calls = 0;
   #failures = 0;
   #failuresInARow = 0;
@@ -57,19 +59,26 @@ class Tally {
     this.#target = target;
   }
 
-  worked(): void {
+  worked(isFirst: boolean): void {
     this.#calls++;
-    this.#failuresInARow = 0;
-    this.#carried = 0;
+    this.#endRow();
+    if (isFirst) this.#first.count(false);
   }
 
-  failed(failure: CallFailure, nowMs: number): void {
-    if (nowMs - this.#failedAtMs > maxGapMs) this.#failuresInARow = this.#carried = 0;
+  failed(failure: CallFailure, isFirst: boolean, nowMs: number): void {
+    if (nowMs - this.#failedAtMs > maxGapMs) this.#endRow();
+    if (failure !== this.#failure) this.#first.changeKind();
+    if (isFirst) this.#first.count(true);
     this.#calls++;
     this.#failures++;
     this.#failuresInARow++;
     this.#failure = failure;
     this.#failedAtMs = nowMs;
+  }
+
+  #endRow(): void {
+    this.#failuresInARow = this.#carried = 0;
+    this.#first.endRow();
   }
 
   lacked(shortage: CallerShortage): void {
@@ -97,13 +106,14 @@ class Tally {
     const isAvoided = breaker.isTripped && (nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0);
     const carried = isListed && (isAvoided || this.#failures > 0 || this.repeats(nowMs)) ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
+    const counts = { calls, failures, ...this.#first.take(carried > 0) };
     this.#carried = isListed && nowMs - this.#failedAtMs <= maxGapMs ? this.#failuresInARow : 0;
     const lacks = this.#unsent > 0 && { unsent: this.#unsent, shortage: this.#shortage };
     this.#unsent = 0;
     this.#calls = 0;
     this.#failures = 0;
     const { name, id, lease_id } = record;
-    return { name, id, lease_id, calls, failures, ...(failures > 0 && { failure: this.#failure }), ...lacks };
+    return { name, id, lease_id, ...counts, ...(failures > 0 && { failure: this.#failure }), ...lacks };
   }
 }
 
@@ -124,7 +134,7 @@ export class Reporter implements AttemptListener {
     this.#sender = new CompatibleSender((report) => settings.send(report), quietAfterRefusalMs);
   }
 
-  note(balancer: Balancer, target: Target, failure: CallFailure | CallerShortage | undefined): void {
+  note(balancer: Balancer, target: Target, failure: CallFailure | CallerShortage | undefined, isFirst: boolean): void {
     let tallies = this.#counted.get(balancer);
     if ((!tallies && !failure) || !this.#settings.caller()) return;
     // Only its own region can judge a copy. A call to a copy still shows that the service is called.
@@ -139,8 +149,8 @@ export class Reporter implements AttemptListener {
     const tally = tallies.get(target.breaker) ?? new Tally(target);
     tallies.set(target.breaker, tally);
     if (isShortage(failure)) tally.lacked(failure);
-    else if (failure) tally.failed(failure, this.#settings.facilities.monotonicMs());
-    else tally.worked();
+    else if (failure) tally.failed(failure, isFirst, this.#settings.facilities.monotonicMs());
+    else tally.worked(isFirst);
   }
 
   #schedule(balancer: Balancer, tallies: Tallies): void {
@@ -178,7 +188,7 @@ function troubleOf({ failures, unsent = 0 }: InstanceCalls): number {
 function sumOf(one: InstanceCalls, other: InstanceCalls): InstanceCalls {
   const unsent = (one.unsent ?? 0) + (other.unsent ?? 0);
   const [calls, failures] = [one.calls + other.calls, one.failures + other.failures];
-  return { ...one, ...other, calls, failures, ...(unsent > 0 && { unsent }) };
+  return { ...one, ...other, calls, failures, ...addFirstAttempts(one, other), ...(unsent > 0 && { unsent }) };
 }
 
 /** Names each instance once. Several balancers can have called the same instance. */

@@ -387,5 +387,10 @@ type WireCallReport = Readonly<
     Record<'leaseId' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs', number> & {
       unsent?: number;
       shortage?: string;
+      firstAttempts?: number | undefined;
+      firstFailures?: number | undefined;
+      mixedFailures?: boolean | undefined;
+      laterAttempts?: number | undefined;
+      laterFirstAttempts?: number | undefined;
     }
 >;

@@ -44,7 +44,8 @@ export interface ReportSender {
 /** A call report as members keep and exchange it. An empty text stands for an absent one. */
 export interface GossipedCallReport
   extends ReportSender,
-    Omit<StoredCallReport, 'caller' | 'calledIn' | 'lease_id' | 'failure' | 'unsent' | 'shortage'> {
+    Pick<StoredCallReport, 'address' | 'name' | 'id' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs'>,
+    Pick<StoredCallReport, 'laterAttempts' | 'laterFirstAttempts'> {
   readonly callerName: string;
   readonly callerId: string;
   readonly environment: string;
@@ -52,28 +53,15 @@ export interface GossipedCallReport
   readonly failure: string;
   readonly unsent?: number;
   readonly shortage?: string;
+  readonly firstAttempts?: number | undefined;
+  readonly firstFailures?: number | undefined;
+  readonly mixedFailures?: boolean | undefined;
 }
 
 /** Each member finds the environment of the called instance in its own catalog. */
 type KeptCallReport = GossipedCallReport & Pick<StoredCallReport, 'calledIn'>;
 
 type FindInstance = (name: string, id: string) => InstanceHeader | null | undefined;
-
-const changingFields = [
-  'calledIn',
-  'address',
-  'client',
-  'sender',
-  'leaseId',
-  'calls',
-  'failures',
-  'failure',
-  'unsent',
-  'shortage',
-  'atMs',
-  'sinceMs',
-  'reportedMs',
-] as const;
 
 const shares = ['client', 'sender', 'callerName', 'name'] as const;
 
@@ -120,26 +108,13 @@ export class CallReportStore implements CallReports {
   add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: ReportSender): void {
     const { client = address, sender = '' } = reporter ?? {};
     const { name: callerName, id: callerId, environment = '' } = caller;
-    for (const { name, id, lease_id: leaseId, calls, failures, failure = '', unsent = 0, shortage = '' } of instances) {
-      const given = {
-        callerName,
-        callerId,
-        environment,
-        address,
-        client,
-        sender,
-        name,
-        id,
-        leaseId,
-        calls,
-        failures,
-        failure,
-        unsent,
-        shortage,
-        atMs: nowMs,
-        sinceMs: nowMs,
-        reportedMs: nowMs,
-      };
+    const origin = { callerName, callerId, environment, address, client, sender };
+    const times = { atMs: nowMs, sinceMs: nowMs, reportedMs: nowMs };
+    for (const each of instances) {
+      const { name, id, lease_id: leaseId, calls, failures, failure = '', unsent = 0, shortage = '' } = each;
+      const { first_attempts: firstAttempts, first_failures: firstFailures, mixed_failures: mixedFailures } = each;
+      const counts = { calls, failures, failure, unsent, shortage, firstAttempts, firstFailures, mixedFailures };
+      const given = { name, id, leaseId, ...origin, ...counts, ...times };
       const key = keyOf(given);
       const before = this.#all.get(key);
       // One report can name two registrations of an id, of which the later one matters.
@@ -200,7 +175,9 @@ export class CallReportStore implements CallReports {
     if (given.failures > 0 && given.atMs > (known?.atMs ?? -1)) this.#periods.note(toStoredReport(given));
     if (given.reportedMs > (known?.reportedMs ?? -1)) this.#periods.noteLatest(toStoredReport(given));
     if (known) {
-      for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
+      // A field that the newer report lacks must not keep its value.
+      for (const field of Object.keys({ ...known, ...given }) as (keyof KeptCallReport)[])
+        if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
       return known;
     }
     const kept = { ...given };
@@ -251,9 +228,9 @@ function isFailing(callReport: GossipedCallReport): boolean {
 /** Joins two call reports of one caller about one instance. Different members may have received them. */
 function joined(earlier: GossipedCallReport, later: GossipedCallReport): GossipedCallReport {
   // The last failure stays as a fact. It raises no alarm, because it no longer counts as repeated.
-  const { reportedMs, unsent = 0, shortage = '' } = later;
+  const { reportedMs, unsent = 0, shortage = '', calls: laterAttempts, firstAttempts: laterFirstAttempts } = later;
   if (later.failures === 0 && earlier.failures > 0)
-    return { ...earlier, sinceMs: earlier.atMs, reportedMs, unsent, shortage };
+    return { ...earlier, sinceMs: earlier.atMs, reportedMs, unsent, shortage, laterAttempts, laterFirstAttempts };
   const isSuccessive = earlier.leaseId === later.leaseId && later.sinceMs - earlier.atMs < currentMs;
   const continues = isSuccessive && isFailing(earlier) && isFailing(later) && earlier.sinceMs < later.sinceMs;
   return continues ? { ...later, sinceMs: earlier.sinceMs } : later;
@@ -272,30 +249,19 @@ function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallRepo
 
 const textFields = ['callerName', 'callerId', 'environment', 'address', 'client', 'sender', 'name', 'id'] as const;
 
-/** The numbers, the tags and the kind of failure take about 64 bytes. */
+/** The numbers, the tags and the kind of failure take about 84 bytes. */
 function wireBytesOf(callReport: GossipedCallReport): number {
-  return textFields.reduce((sum, field) => sum + callReport[field].length, 64);
+  return textFields.reduce((sum, field) => sum + callReport[field].length, 84);
 }
 
 function toStoredReport(shared: KeptCallReport): StoredCallReport {
   const { callerName, callerId, environment, name, id, leaseId, calls, failures, address, atMs, sinceMs } = shared;
   const caller = { name: callerName, id: callerId, environment: (environment || undefined) as Environment | undefined };
   const failure = callFailures.find((kind) => kind === shared.failure);
-  const [shortage, { unsent, reportedMs }] = [callerShortages.find((kind) => kind === shared.shortage), shared];
-  return {
-    caller,
-    name,
-    id,
-    lease_id: leaseId,
-    calls,
-    failures,
-    failure,
-    unsent,
-    shortage,
-    address,
-    calledIn: shared.calledIn,
-    atMs,
-    sinceMs,
-    reportedMs,
-  };
+  const shortage = callerShortages.find((kind) => kind === shared.shortage);
+  const { firstAttempts: first_attempts, firstFailures: first_failures, mixedFailures: mixed_failures } = shared;
+  const { unsent, calledIn, reportedMs, laterAttempts, laterFirstAttempts } = shared;
+  const counts = { calls, failures, failure, first_attempts, first_failures, mixed_failures, unsent, shortage };
+  const later = { reportedMs, laterAttempts, laterFirstAttempts };
+  return { caller, name, id, lease_id: leaseId, address, calledIn, atMs, sinceMs, ...counts, ...later };
 }

@@ -1,5 +1,6 @@
 /** Lists the previews with their own services, and warns before they fill the quota of further environments. */
 
+import { append } from '../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { type MissingService, maxMissing, type Preview, type ServiceNode } from '../../shared/model/dependencies.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
@@ -10,7 +11,6 @@ import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { append } from './verdict/calls.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
 import { beyondPreviews } from './verdict/needs.ts';
 import { counted } from './why/sentences.ts';

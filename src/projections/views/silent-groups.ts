@@ -1,10 +1,10 @@
 /** The one rule by which the overview and `why` decide that silent instances probably have one cause. */
 
+import { append } from '../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
 import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
-import { append } from './verdict/calls.ts';
 
 /** Fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
 const minGroupSize = 3;

@@ -1,3 +1,5 @@
+import { append } from './groups.ts';
+
 /**
  * Groups the items by the first key, and lets the groups take turns. The next key does the same within each group. So the
  * beginning of the result has a fair share of every group. Apart from that, earlier items stay earlier.
@@ -15,10 +17,4 @@ export function inFairOrder<T>(items: readonly T[], keys: readonly (keyof T)[]):
     for (const item of inFairOrder(group, innerKeys)) append(turns, turn++, item);
   }
   return [...turns.values()].flat();
-}
-
-function append<Key, T>(lists: Map<Key, T[]>, key: Key, item: T): void {
-  const list = lists.get(key);
-  if (list) list.push(item);
-  else lists.set(key, [item]);
 }

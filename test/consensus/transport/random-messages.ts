@@ -249,6 +249,11 @@ const generators: Generators = {
       reportedMs: random.integer(100_000),
       unsent: random.integer(100_000),
       shortage: random.text(),
+      firstAttempts: random.integer(100_000),
+      firstFailures: random.integer(100_000),
+      mixedFailures: random.integer(2) === 1,
+      laterAttempts: random.integer(100_000),
+      laterFirstAttempts: random.integer(100_000),
     })),
     refusedHeartbeats: random.list(() => ({
       address: random.text(),

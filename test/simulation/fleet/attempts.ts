@@ -10,10 +10,14 @@ export interface Attempt {
   readonly atMs: number;
   /** It is `undefined` for an attempt that has worked. */
   readonly failure: string | undefined;
+  /** Whether the caller has sent an earlier attempt of the same call. A report counts a call at its first attempt. */
+  readonly isRetry?: boolean;
 }
 
 export class Attempts {
   readonly #byPlace = new Map<Place, Attempt[]>();
+  /** The attempts that a caller could not send. */
+  readonly unsent: Pick<Attempt, 'witness' | 'atMs'>[] = [];
 
   note(attempt: Attempt): void {
     const known = this.#byPlace.get(attempt.place);

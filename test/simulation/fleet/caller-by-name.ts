@@ -86,6 +86,7 @@ export class CallerByName {
     const resource = isBad ? '/bad' : '/';
     const call = new BalancedCall(this.#balancer, { method, resource, hasIdempotencyKey: false, session: null });
     const judged = this.#promise.begin(method);
+    let isRetry = false;
     for (let goesOn = true; goesOn; ) {
       const address = call.url('/', '').slice('http://'.length);
       const request = { fromHost: this.#host, address, mark: call.target.mark, isBad };
@@ -94,17 +95,20 @@ export class CallerByName {
       // An immediate response needs no event of the world, and still lets the other calls begin first.
       await (isSilent ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
       this.#promise.ended(judged, { address, arrivesAt, status: typeof outcome === 'number' ? outcome : undefined });
-      this.#record(address, outcome);
+      this.#record(address, outcome, isRetry);
+      isRetry ||= outcome !== 'descriptors';
       goesOn = call.repeatsAfter(outcome);
     }
     this.#promise.judge(judged);
   }
 
-  #record(address: string, outcome: Outcome): void {
+  #record(address: string, outcome: Outcome, isRetry: boolean): void {
     const { truth } = this.#fleet;
     const { place } = truth.at(address);
     const failure = outcome === 200 ? undefined : String(outcome).replace('misdirected', 'connection');
-    if (this.#witness && place && outcome !== 'descriptors')
-      truth.attempts.note({ witness: this.#witness, place, atMs: truth.nowMs, failure });
+    const [witness, atMs] = [this.#witness, truth.nowMs];
+    if (!witness) return;
+    if (outcome === 'descriptors') truth.attempts.unsent.push({ witness, atMs });
+    else if (place) truth.attempts.note({ witness, place, atMs, failure, isRetry });
   }
 }

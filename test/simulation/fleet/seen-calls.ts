@@ -22,6 +22,8 @@ export interface Range {
   readonly most: number;
 }
 
+export const isWithin = (count: number, { least, most }: Range): boolean => count >= least && count <= most;
+
 export interface Counts {
   readonly failed: Range;
   readonly worked: Range;
@@ -33,17 +35,25 @@ export const hasFailed = ({ failure }: Attempt): boolean => failure !== undefine
 const mayBeUnreported = ({ witness, atMs }: Attempt): boolean =>
   witness.endsMs.some((endMs) => atMs - edgeMs <= endMs && endMs <= atMs + reportEveryMs);
 
-const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
+/** A current report has only attempts of this time, apart from the failures in a row that it repeats. */
+export const reportedMs = currentMs + lateMs + reportEveryMs + edgeMs;
+
+export const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
 
 /** The attempts of some callers at some places. */
 export class SeenCalls {
   readonly #truth: Truth;
   readonly #attempts: readonly Attempt[];
 
-  /** @param callers the names under which they report. Without any, all callers count. */
-  constructor(truth: Truth, places: readonly Place[], callers?: readonly string[]) {
+  /**
+   * @param callers the names under which they report. Without any, all callers count.
+   * @param includes selects among their attempts
+   */
+  constructor(truth: Truth, places: readonly Place[], callers?: readonly string[], includes = (_: Attempt) => true) {
     this.#truth = truth;
-    this.#attempts = truth.attempts.at(places).filter(({ witness }) => callers?.includes(witness.name) ?? true);
+    this.#attempts = truth.attempts
+      .at(places)
+      .filter((each) => (callers?.includes(each.witness.name) ?? true) && includes(each));
   }
 
   failedBetween(fromMs: number, untilMs = Infinity): Attempt[] {
@@ -52,7 +62,7 @@ export class SeenCalls {
 
   /** Returns the failures that a current report can include. A caller repeats its failures in a row until a call works. */
   current(): Attempt[] {
-    const fromMs = this.#truth.nowMs - currentMs - lateMs - reportEveryMs - edgeMs;
+    const fromMs = this.#truth.nowMs - reportedMs;
     return this.#pairs().flatMap((pair) => {
       const workedMs = pair.findLast((each) => !hasFailed(each) && each.atMs < fromMs)?.atMs ?? 0;
       return pair.filter((each) => hasFailed(each) && each.atMs >= workedMs);

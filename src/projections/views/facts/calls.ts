@@ -1,21 +1,21 @@
 /** Finds the facts about failing calls, to the service and from it. Each of them names the callers that have reported it. */
 
+import { groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
+import { describeShare, findWorkingCalls, type Reports, sumOf } from '../verdict/call-shares.ts';
 import {
   callersOf,
-  callsClauseOf,
   labelsOf,
   maxNames,
   sentencesOnCallers,
   sentencesOnCalls,
   sharedHostOf,
-  sumOf,
   withRole,
 } from '../verdict/call-texts.ts';
-import { append, beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
+import { beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
 import { counted, listOf, timeOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
@@ -25,7 +25,7 @@ export interface FailingLink {
   readonly caller: string;
   readonly called: string;
   readonly sinceMs: number;
-  readonly callReports: readonly StoredCallReport[];
+  readonly callReports: Reports;
 }
 
 /** @param ofInstances the facts about the instances of the service */
@@ -45,16 +45,14 @@ export function* findingCallFacts(
     ...factsOfSomeCalls(scene, own),
     ...(yield* findingTimeouts(scene, ofInstances)),
     ...(yield* followingCalls(scene, findings)),
-    ...outgoing.map(
-      ([called, all]): FoundFact => ({
-        ...factOfSomeCalls(scene, all, (some) => nameOfCalled(scene, called, some), alarming.has(called)),
-        ...{ kind: 'dependency', subject: called, service: called, path: [service, called] },
-      }),
-    ),
+    ...outgoing.map(([called, all]): FoundFact => {
+      const fact = factOfSomeCalls(scene, called, all, alarming.has(called));
+      return { ...fact, kind: 'dependency', subject: called, service: called, path: [service, called] };
+    }),
   ];
 }
 
-function aboutCalls(all: readonly StoredCallReport[]): Partial<FoundFact> {
+function aboutCalls(all: Reports): Partial<FoundFact> {
   const counts = { calls: sumOf(all, 'calls'), failures: sumOf(all, 'failures') };
   return { ...aboutInstances(all.map(({ id }) => id)), callers: callersOf(all).slice(0, maxNames), ...counts };
 }
@@ -71,11 +69,8 @@ function factsOfAlarm({ service, verdict, catalog }: Scene, own: readonly CallFi
 }
 
 /** States the callers of the service that are at fault themselves. */
-function factsOfCallers(
-  { service, catalog, calls }: Scene,
-  own: readonly CallFinding[],
-  findings: CallFindings,
-): FoundFact[] {
+function factsOfCallers(scene: Scene, own: readonly CallFinding[], findings: CallFindings): FoundFact[] {
+  const { service, catalog, calls } = scene;
   const excused = withRole(own, 'excused');
   const keys = new Set(excused.map(callerKeyOf));
   const cutOff = callersOf(excused)
@@ -83,12 +78,7 @@ function factsOfCallers(
     .filter((each) => keys.has(callerKeyOf(each)));
   const cutOffMs = cutOff.reduce((first, { sinceMs }) => Math.min(first, sinceMs), Number.POSITIVE_INFINITY);
   const unsent = withRole(own, 'unsent').filter(({ caller }) => caller.name !== service);
-  const factsOf = (
-    all: StoredCallReport[],
-    seen: FoundFact['seen'],
-    atMs: number,
-    sentences: string[],
-  ): FoundFact[] => {
+  const factsOf = (all: Reports, seen: FoundFact['seen'], atMs: number, sentences: string[]): FoundFact[] => {
     const callers = callersOf(all).slice(0, maxNames);
     return all.length > 0 ? [{ kind: 'calls', seen, subject: service, callers, atMs, text: sentences.join(' ') }] : [];
   };
@@ -102,22 +92,25 @@ function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[
   const all = withRole(own, 'fails_some');
   if (all.length === 0) return [];
   const hasAlarm = own.some(({ role }) => role === 'fails' || role === 'disputed');
-  const fact = factOfSomeCalls(scene, all, (some) => listOf(labelsOf(scene.catalog, some)), hasAlarm);
+  const fact = factOfSomeCalls(scene, scene.service, all, hasAlarm);
   const host = sharedHostOf(scene.catalog, own, 'fails_some');
   return [host ? { ...fact, host: host.name, text: `${fact.text} ${host.text}` } : fact];
 }
 
 /** @param hasAlarm whether other calls raise an alarm. The beginning can then be theirs, so the text does not state it. */
-function factOfSomeCalls(
-  { calls, service }: Scene,
-  all: readonly StoredCallReport[],
-  nameCalled: (some: readonly StoredCallReport[]) => string,
-  hasAlarm: boolean,
-): FoundFact {
-  const atMs = beginningOf(calls, all, 'some');
+function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlarm: boolean): FoundFact {
+  const { calls, service, catalog } = scene;
+  const atMs = beginningOf(calls, failing, 'some');
   const opening = hasAlarm ? 'Further calls fail' : `Some calls have been failing since ${timeOf(atMs)}`;
-  const text = `${opening}: ${callsClauseOf(all, ` to ${nameCalled(all)}`)}.`;
-  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text, ...aboutCalls(all) };
+  // Rare failures hit other instances in each report, so their share includes the calls to the working instances.
+  const all = [...failing, ...findWorkingCalls(scene, failing)];
+  const labels = called === service ? listOf(labelsOf(catalog, failing)) : '';
+  const share =
+    labels && all.length === failing.length
+      ? describeShare(catalog, all, labels)
+      : `${describeShare(catalog, all, nameOfCalled(scene, called, all))}${labels && ` at ${labels}`}`;
+  const counts = { ...aboutCalls(failing), calls: sumOf(all, 'calls') };
+  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text: `${opening}: ${share}.`, ...counts };
 }
 
 /** A silent instance that still accepts connections hangs, while one on a dead host accepts none. */
@@ -135,7 +128,7 @@ function* findingTimeouts({ calls, service, catalog }: Scene, ofInstances: reado
   }
   const labels = labelsOf(catalog, all);
   const atMs = all.reduce((latest, each) => Math.max(latest, each.atMs), 0);
-  const text = `By ${timeOf(atMs)}, ${callsClauseOf(all, ` to ${listOf(labels)}`)} on an open connection.`;
+  const text = `By ${timeOf(atMs)}, ${describeShare(catalog, all, listOf(labels))} on an open connection.`;
   return labels[0] ? [{ kind: 'calls', seen: 'past_calls', subject: labels[0], atMs, text, ...aboutCalls(all) }] : [];
 }
 
@@ -147,7 +140,7 @@ function* followingCalls(scene: Scene, findings: CallFindings): Sliced<FoundFact
     for (const { called, sinceMs, callReports } of yield* findingFailingLinks(scene, findings, caller, scene.covers)) {
       if (paths.has(called) || paths.size > maxReasons) continue;
       paths.set(called, [...path, called]);
-      const text = sentencesOnCalls(callReports, (some) => nameOfCalled(scene, called, some)).join(' ');
+      const text = sentencesOnCalls(scene, callReports, (some) => nameOfCalled(scene, called, some)).join(' ');
       const about = { subject: called, service: called, path: [...path, called], ...aboutCalls(callReports) };
       facts.push({ kind: 'dependency', seen: 'calls', atMs: sinceMs, text, ...about });
     }
@@ -172,18 +165,10 @@ export function* findingFailingLinks(
   return links;
 }
 
-function byCalled(all: readonly StoredCallReport[]): Map<string, StoredCallReport[]> {
-  const groups = new Map<string, StoredCallReport[]>();
-  for (const callReport of all) append(groups, callReport.name, callReport);
-  return groups;
-}
+const byCalled = (all: Reports) => groupBy(all, ({ name }) => name);
 
 /** The calls to some instances do not stand for all calls to a service. */
-function nameOfCalled(
-  { catalog }: Pick<CallRecords, 'catalog'>,
-  called: string,
-  some: readonly StoredCallReport[],
-): string {
+function nameOfCalled({ catalog }: CallRecords, called: string, some: Reports): string {
   const { size } = new Set(some.map(({ id }) => id));
   return size < (catalog.service(called)?.size ?? 0) ? `${counted(size, 'instance')} of ${called}` : called;
 }

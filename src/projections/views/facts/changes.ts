@@ -1,5 +1,6 @@
 /** Finds what has changed shortly before a trouble, in the service itself or in another service on the path of its calls. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Observation } from '../../../shared/model/causes/service-facts.ts';
 import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
@@ -10,7 +11,6 @@ import { statedVersion } from '../../../shared/replicated/nodes/instance-names.t
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { findingUpHistory } from '../service-past.ts';
-import { append } from '../verdict/calls.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { earliestMsOf, isFailureKind, kindOfChange } from '../why/losses.ts';
 import { changedFieldsOf, labelOf, listOf, releaseClauseOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';

@@ -1,11 +1,11 @@
 /** Finds the facts about the dependencies of a service. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import { append } from '../verdict/calls.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';

@@ -1,5 +1,6 @@
 /** Finds the facts that decide which instances the clients get, apart from the instances' own failures. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
@@ -13,7 +14,6 @@ import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { lapseMs } from '../../roster/roster.ts';
-import { append } from '../verdict/calls.ts';
 import { tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';

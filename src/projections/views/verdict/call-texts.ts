@@ -1,35 +1,29 @@
 /** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
 
+import { append, groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import {
-  type CallerShortage,
-  type CallFailure,
-  callFailures,
-  isAlarming,
-  type StoredCallReport,
-} from '../../../shared/model/causes/call-reports.ts';
+import { type CallerShortage, isAlarming, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
-import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
-import { append, beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
+import {
+  countCalls,
+  describeShare,
+  distinct,
+  findWorkingCalls,
+  formatShare,
+  labelIn,
+  nameFailures,
+  type Reports,
+  sumOf,
+} from './call-shares.ts';
+import { beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
 
 const maxSentences = 3;
 export const maxNames = 20;
 const maxPastCalls = 5;
-
-const outcomes: Readonly<Record<CallFailure, string>> = {
-  connection: 'got no connection',
-  certificate: 'failed at the TLS certificate',
-  reset: 'lost the connection',
-  timeout: 'timed out',
-  500: 'got 500',
-  502: 'got 502',
-  503: 'got 503',
-  504: 'got 504',
-};
 
 const shortages: Readonly<Record<CallerShortage, string>> = {
   descriptors: 'file descriptors',
@@ -62,16 +56,16 @@ export function* describingCalls(
   const all = [...incoming, ...cutOff];
   if (all.length + short.length === 0) return undefined;
   const [failing, callers] = [new Set(fails.map(({ id }) => id)), callersOf(incoming)];
-  const nameCalled = (some: readonly StoredCallReport[]) => listOf(labelsOf(catalog, some));
+  const nameCalled = (some: Reports) => listOf(labelsOf(catalog, some));
   const answers = withRole(findings, 'answers').filter(
     ({ id, caller }) => !failing.has(id) && callers.includes(caller.name),
   );
   const working = labelsOf(catalog, answers);
   const sentences = [
-    ...sentencesOnCalls(fails, nameCalled),
+    ...sentencesOnCalls(records, fails, nameCalled),
     sharedHostOf(catalog, findings, 'fails')?.text,
-    working.length > 0 && fails.length > 0 && `${listOf(working)} ${working.length === 1 ? 'answers' : 'answer'} them.`,
-    ...sentencesOnCalls(disputed, nameCalled, ', while those of other callers work'),
+    working.length > 0 && fails.length > 0 && `Calls to ${listOf(working)} work.`,
+    ...sentencesOnCalls(records, disputed, nameCalled, ', while those of other callers work'),
     ...sentencesOnCallers(catalog, cutOff, short),
   ];
   const past = new CallPast(records, service, incoming);
@@ -113,14 +107,9 @@ export function* describingCalls(
 }
 
 /** Returns the sentences on the callers that are at fault themselves, because they are cut off or have a shortage. */
-export function sentencesOnCallers(
-  catalog: ReadonlyCatalog,
-  cutOff: readonly StoredCallReport[],
-  short: readonly StoredCallReport[],
-): string[] {
-  const describe = (all: readonly StoredCallReport[], say: (some: StoredCallReport[], services: string) => string) => {
-    const byCaller = new Map<string, StoredCallReport[]>();
-    for (const callReport of all) append(byCaller, callerKeyOf(callReport), callReport);
+export function sentencesOnCallers(catalog: ReadonlyCatalog, cutOff: Reports, short: Reports): string[] {
+  const describe = (all: Reports, say: (some: StoredCallReport[], services: string) => string) => {
+    const byCaller = groupBy(all, callerKeyOf);
     const sentences = [...byCaller.values()].slice(0, maxSentences).map((some) => {
       const { caller, address } = some[0] as StoredCallReport;
       return `The caller ${labelIn(catalog, caller)} at ${address} ${say(some, listOf(distinct(some.map(({ name }) => name))))}.`;
@@ -132,11 +121,11 @@ export function sentencesOnCallers(
     ...describe(
       cutOff,
       (some, services) =>
-        `reaches no instance of ${services}: ${callsClauseOf(some)}. Look at the network of that host first`,
+        `reaches no instance of ${services}: ${formatShare(some)} to them ${nameFailures(some)}. Look at the network of that host first`,
     ),
     ...describe(short, (some, services) => {
       const lacking = distinct(some.map(({ shortage }) => (shortage ? shortages[shortage] : 'resources')));
-      return `has run out of ${listOf(lacking)}, and could not send ${counted(sumOf(some, 'unsent'), 'call')} to ${services}`;
+      return `has run out of ${listOf(lacking)} in ${counted(sumOf(some, 'unsent'), 'attempt')} to call ${services}`;
     }),
   ];
 }
@@ -162,31 +151,23 @@ export function sharedHostOf(
 
 /** Returns one sentence for each kind of failure, such as "41 of 41 calls from portal and shop to billing-1 got 503." */
 export function sentencesOnCalls(
-  all: readonly StoredCallReport[],
+  records: CallRecords,
+  all: Reports,
   nameCalled: (some: StoredCallReport[]) => string,
   ending = '',
 ): string[] {
-  const byKind = new Map<string, StoredCallReport[]>();
-  for (const callReport of all) append(byKind, callReport.failure ?? '', callReport);
-  return distinct(byKind.keys()).map((kind) => {
-    const some = byKind.get(kind) ?? [];
-    return `${callsClauseOf(some, ` to ${nameCalled(some)}`)}${ending}.`;
+  return distinct(all.map(({ failure = '' }) => failure)).map((kind) => {
+    const failing = all.filter(({ failure = '' }) => failure === kind);
+    // An instance that fails one of the named callers can answer another one.
+    const ids = new Set(failing.map(({ id }) => id));
+    const working = findWorkingCalls(records, failing).filter(({ id }) => ids.has(id));
+    return `${describeShare(records.catalog, [...failing, ...working], nameCalled(failing))}${ending}.`;
   });
 }
 
-export function callsClauseOf(all: readonly StoredCallReport[], to = ''): string {
-  const kinds = callFailures.filter((kind) => all.some(({ failure }) => failure === kind));
-  const callers = listOf(callersOf(all));
-  return `${sumOf(all, 'failures')} of ${counted(sumOf(all, 'calls'), 'call')} from ${callers}${to} ${kinds.map((kind) => outcomes[kind]).join(' or ') || 'failed'}`;
-}
+export const callersOf = (all: Reports): readonly string[] => distinct(all.map(({ caller }) => caller.name));
 
-export const sumOf = (all: readonly StoredCallReport[], field: 'calls' | 'failures' | 'unsent'): number =>
-  all.reduce((total, each) => total + (each[field] ?? 0), 0);
-
-export const callersOf = (all: readonly StoredCallReport[]): readonly string[] =>
-  distinct(all.map(({ caller }) => caller.name));
-
-export const labelsOf = (catalog: ReadonlyCatalog, all: readonly StoredCallReport[]): readonly string[] =>
+export const labelsOf = (catalog: ReadonlyCatalog, all: Reports): readonly string[] =>
   distinct(all.map((each) => labelIn(catalog, each)));
 
 /** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
@@ -208,17 +189,10 @@ export function* findingPastCalls(
     .map((all) => ({ all, latest: all.reduce((one, other) => (other.atMs > one.atMs ? other : one)) }))
     .sort((one, other) => one.latest.atMs - other.latest.atMs)
     .slice(-maxPastCalls)
-    .map(({ all, latest }) => ({
-      at: formatTimestamp(Math.round(latest.atMs)),
-      text: `${callsClauseOf(all, ` to ${labelIn(catalog, latest)}`)}, counting only the last report of each caller.`,
-    }));
-}
-
-function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<StoredCallReport, 'name' | 'id'>): string {
-  const instance = catalog.find(name, id);
-  return instance ? instanceLabel(instance.registration) : id;
-}
-
-function distinct(names: Iterable<string>): readonly string[] {
-  return [...new Set(names)].sort();
+    .map(({ all, latest }) => {
+      // Only the last report of each caller is kept, so the number is a lower limit, and has no denominator.
+      const { failed, noun } = countCalls(all);
+      const text = `${failed} or more ${noun}s from ${listOf(callersOf(all))} to ${labelIn(catalog, latest)} ${nameFailures(all)}.`;
+      return { at: formatTimestamp(Math.round(latest.atMs)), text };
+    });
 }

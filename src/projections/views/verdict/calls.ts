@@ -1,5 +1,6 @@
 /** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls.md). */
 
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import {
   type CallReports,
@@ -77,12 +78,9 @@ export function callerKeyOf({ caller }: StoredCallReport): string {
 }
 
 /** Returns the called instance if it serves, and has not registered again. */
-export function servingSubjectOf(
-  catalog: ReadonlyCatalog,
-  { name, id, lease_id }: StoredCallReport,
-): InstanceHeader | undefined {
-  const instance = catalog.service(name)?.headerOf(id);
-  return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
+export function servingSubjectOf(catalog: ReadonlyCatalog, called: StoredCallReport): InstanceHeader | undefined {
+  const instance = catalog.service(called.name)?.headerOf(called.id);
+  return instance?.leaseId === called.lease_id && standingOf(instance).serves ? instance : undefined;
 }
 
 export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<CallFindings> {
@@ -95,17 +93,11 @@ export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }:
     for (const callReport of [...callReports.about(service)]) {
       if (slice.isOver()) yield;
       read++;
-      if (callReport.unsent && nowMs - callReport.reportedMs < currentMs) {
-        const { environment } = catalog.service(service)?.headerOf(callReport.id)?.registration.metadata ?? {};
+      const { environment } = catalog.headerOf(service, callReport.id)?.registration.metadata ?? {};
+      if (callReport.unsent && nowMs - callReport.reportedMs < currentMs)
         append(unsent, callerKeyOf(callReport), { callReport, environment });
-      }
-      const instance =
-        nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport);
-      if (instance)
-        append(byCaller, callerKeyOf(callReport), {
-          callReport,
-          environment: instance.registration.metadata.environment,
-        });
+      if (nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport))
+        append(byCaller, callerKeyOf(callReport), { callReport, environment });
     }
   }
   const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
@@ -134,11 +126,10 @@ function* assigningRoles(
       const vote = Number(isAlarming(callReport, nowMs)) - Number(callReport.failures === 0);
       votes.set(instanceKeyOf(callReport), (votes.get(instanceKeyOf(callReport)) ?? 0) + vote);
     }
-    for (const each of aboutUnreached(heard))
-      unreachedFrom.set(
-        keyOf(each),
-        (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.callReport.address),
-      );
+    for (const each of aboutUnreached(heard)) {
+      const addresses = unreachedFrom.get(keyOf(each)) ?? new Set<string>();
+      unreachedFrom.set(keyOf(each), addresses.add(each.callReport.address));
+    }
   }
   const findings = new Map<string, CallFinding[]>();
   for (const heard of callers) {
@@ -178,11 +169,8 @@ function addFindings(
       append(findings, caller.name, { role: 'cut_off', callReport, environment: own });
       append(findings, name, { role: 'excused', callReport, environment });
     } else if (isAlarming(callReport, nowMs)) {
-      append(findings, name, {
-        role: (votes.get(instanceKeyOf(callReport)) ?? 0) > 0 ? 'fails' : 'disputed',
-        callReport,
-        environment,
-      });
+      const isConfirmed = (votes.get(instanceKeyOf(callReport)) ?? 0) > 0;
+      append(findings, name, { role: isConfirmed ? 'fails' : 'disputed', callReport, environment });
       if (catalog.has(caller.name)) append(findings, caller.name, { role: 'suffers', callReport, environment: own });
     } else if (failures === 0) append(findings, name, { role: 'answers', callReport, environment });
   }
@@ -207,23 +195,16 @@ function* addingLasting(
       const period = lastPeriodOf(callReports, callReport, 'some');
       if (!period || !isLasting(period, nowMs)) continue;
       append(findings, name, { role: 'fails_some', callReport, environment });
+      const own = environmentOfCaller(catalog, callReport);
       if (catalog.has(caller.name) && caller.name !== name)
-        append(findings, caller.name, {
-          role: 'suffers_some',
-          callReport,
-          environment: environmentOfCaller(catalog, callReport),
-        });
+        append(findings, caller.name, { role: 'suffers_some', callReport, environment: own });
     }
   }
 }
 
 /** Returns the latest period of a kind that the service of the caller had at the called service in its environment. */
-function lastPeriodOf(
-  callReports: CallReports,
-  callReport: StoredCallReport,
-  kind: PeriodKind,
-): FailingPeriod | undefined {
-  return callReports.periodsOf(callReport.name, kind).findLast((each) => isSameLink(each, callReport));
+function lastPeriodOf(known: CallReports, callReport: StoredCallReport, kind: PeriodKind): FailingPeriod | undefined {
+  return known.periodsOf(callReport.name, kind).findLast((each) => isSameLink(each, callReport));
 }
 
 /** Returns since when calls like those of the reports have failed in part, or could not be sent. */
@@ -287,7 +268,7 @@ function hostOf(instance: InstanceHeader | undefined): string | undefined {
   return nodeNameOf(located) ?? (main && !ownMachine.has(main.host) ? main.host : undefined);
 }
 
-function environmentOfCaller(catalog: ReadonlyCatalog, { caller }: StoredCallReport): Environment | undefined {
+export function environmentOfCaller(catalog: ReadonlyCatalog, { caller }: StoredCallReport): Environment | undefined {
   return (catalog.service(caller.name)?.headerOf(caller.id)?.registration.metadata ?? caller).environment;
 }
 
@@ -296,10 +277,4 @@ const instanceKeyOf = ({ name, id }: StoredCallReport): string => `${name}/${id}
 /** Any other failure has happened on an open connection, so the caller's network works. */
 function isUnanswered(callReport: StoredCallReport): boolean {
   return hasMostlyFailed(callReport) && callReport.failure === 'connection';
-}
-
-export function append<Key, Item>(groups: Map<Key, Item[]>, key: Key, item: Item): void {
-  const group = groups.get(key);
-  if (group) group.push(item);
-  else groups.set(key, [item]);
 }

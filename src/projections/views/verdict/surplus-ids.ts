@@ -1,9 +1,9 @@
+import { append } from '../../../shared/base/groups.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
 import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
-import { append } from './calls.ts';
 
 /** Maps each id that does not count to the id that stands for its process. */
 export type SurplusIds = ReadonlyMap<string, string>;

@@ -1,5 +1,6 @@
 /** Gives the search for causes what callers have reported: whom a service calls, and where those calls fail or work. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
@@ -7,7 +8,7 @@ import type { InstanceHeader } from '../../../shared/replicated/instance-header.
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
-import { append, type CallFindings } from '../verdict/calls.ts';
+import type { CallFindings } from '../verdict/calls.ts';
 
 const isSame = (one: Environment = assumedEnvironment, other: Environment = assumedEnvironment) => one === other;
 

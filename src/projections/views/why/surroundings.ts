@@ -1,3 +1,4 @@
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
@@ -5,7 +6,6 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
-import { append } from '../verdict/calls.ts';
 import type { ReadBudget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';

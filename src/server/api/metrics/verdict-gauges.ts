@@ -27,7 +27,7 @@ export function addVerdictGauges(registry: Registry, read: () => Promise<Overvie
   });
   const failed: Gauge = new Gauge({
     name: 'manifest_service_failed_calls',
-    help: `Failed calls in the latest reports of callers that raise an alarm, for the ${maxServices} worst services`,
+    help: `Failed attempts in the latest reports of callers that raise an alarm, for the ${maxServices} worst services`,
     labelNames: ['service', 'environment'],
     registers: [registry],
     async collect() {

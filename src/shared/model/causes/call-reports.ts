@@ -41,8 +41,17 @@ export interface InstanceCalls {
   readonly id: string;
   /** The registration that was called. Its failures say nothing about a later registration with the same id. */
   readonly lease_id: number;
+  /** Despite its name, this is the number of attempts. The alarms rest on it, because a retry tests an instance too. */
   readonly calls: number;
   readonly failures: number;
+  /**
+   * The attempts that were the first of their call, and how many of them have failed. In a sum over instances, each call
+   * therefore counts once. Callers of 0.7.0 and earlier omit both numbers.
+   */
+  readonly first_attempts?: number | undefined;
+  readonly first_failures?: number | undefined;
+  /** True if some of `first_failures` were of another kind than `failure`. */
+  readonly mixed_failures?: boolean | undefined;
   /** The kind of the latest failure. It is absent if no call has failed. */
   readonly failure?: CallFailure | undefined;
   /** The attempts that failed for a shortage of the caller. They say nothing about the instance, so `calls` omits them. */
@@ -69,6 +78,9 @@ export interface StoredCallReport extends InstanceCalls {
   readonly sinceMs: number;
   /** When the latest report arrived, to which `unsent` belongs. It is after `atMs` if that report had no failure. */
   readonly reportedMs: number;
+  /** The counts of the report at `reportedMs`, if it had no failure and the other counts are from an earlier report. */
+  readonly laterAttempts?: number | undefined;
+  readonly laterFirstAttempts?: number | undefined;
 }
 
 /**

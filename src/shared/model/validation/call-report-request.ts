@@ -14,6 +14,16 @@ const instanceCalls = z
       lease_id: count.describe('The lease of the registration that was called.'),
       calls: count.describe('The number of attempts since the previous report.'),
       failures: count.describe('How many of these attempts have failed.'),
+      first_attempts: count
+        .optional()
+        .describe('How many of the attempts were the first of their call. With it, the reports count each call once.'),
+      first_failures: count
+        .optional()
+        .describe('How many of the first attempts have failed. It is required together with first_attempts.'),
+      mixed_failures: z
+        .boolean('must be true or false')
+        .optional()
+        .describe('True if some first attempts have failed in another way than the field failure says.'),
       failure: z
         .enum(callFailures, `must be one of the texts ${callFailures.join(', ')}`)
         .optional()
@@ -29,6 +39,21 @@ const instanceCalls = z
     'must be an object with name, id, lease_id, calls and failures',
   )
   .refine(({ calls, failures }) => failures <= calls, { path: ['failures'], error: 'must not be more than calls' })
+  .refine(({ calls, first_attempts = 0 }) => first_attempts <= calls, {
+    path: ['first_attempts'],
+    error: 'must not be more than calls',
+  })
+  .refine(({ first_attempts, first_failures }) => (first_attempts === undefined) === (first_failures === undefined), {
+    path: ['first_failures'],
+    error: 'must be given together with first_attempts',
+  })
+  .refine(
+    ({ failures, first_attempts = 0, first_failures = 0 }) => first_failures <= Math.min(failures, first_attempts),
+    {
+      path: ['first_failures'],
+      error: 'must not be more than failures or first_attempts',
+    },
+  )
   .refine(({ failures, failure }) => failures === 0 || failure !== undefined, {
     path: ['failure'],
     error: 'must name the kind of the latest failure',

@@ -5,7 +5,7 @@ import { World } from './world.ts';
 
 type Counts = Partial<Omit<InstanceCalls, 'name' | 'id' | 'lease_id'>>;
 
-/** The calls of each caller to each instance. The key `billing-1` is an instance of billing. By default, 20 calls are made, and all fail if a failure is named. */
+/** The calls of each caller to each instance. The key `billing-1` is an instance of billing. By default, 20 calls are made without retries, and all fail if a failure is named. */
 export type Traffic = Record<string, Record<string, Counts>>;
 
 /** A world whose member has call reports. Its clock can run ahead of the log, because reports make no entry. */
@@ -33,7 +33,8 @@ export class CalledWorld extends World {
         const instances = Object.entries(called).map(([id, { calls = 20, ...counts }]) => {
           const [name = ''] = id.split('-');
           const lease_id = this.state.catalog.find(name, id)?.leaseId ?? 0;
-          return { name, id, lease_id, calls, failures: counts.failure ? calls : 0, ...counts };
+          const { failures = counts.failure ? calls : 0 } = counts;
+          return { name, id, lease_id, calls, failures, first_attempts: calls, first_failures: failures, ...counts };
         });
         this.calls.callReports.add({ caller: { name: caller, id: `${caller}-1` }, instances }, '10.0.0.7', this.wallMs);
       }

@@ -29,7 +29,8 @@ function report(
   const instances = Object.entries(outcomes).map(([id, failure]) => {
     const name = id.slice(0, -2);
     const lease_id = world.state.catalog.find(name, id)?.leaseId ?? 0;
-    return { name, id, lease_id, calls: 10, failures: failure ? 10 : 0, failure };
+    const failures = failure ? 10 : 0;
+    return { name, id, lease_id, calls: 10, failures, first_attempts: 10, first_failures: failures, failure };
   });
   for (let i = 0; i < times; i++) {
     world.calls.nowMs += 10_000;
@@ -42,7 +43,7 @@ const problems = () => readsOf(world).overview.problems.map(({ service, kind }) 
 
 test('every report shows who saw which instance fail', async () => {
   for (const caller of ['shop', 'portal']) report(caller, { 'billing-1': '503', 'billing-2': undefined });
-  const text = '20 of 20 calls from portal and shop to billing-1 got 503. billing-2 answers them.';
+  const text = '20 of 20 calls from portal and shop to billing-1 got 503. Calls to billing-2 work.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
     `Calls from portal and shop to billing have been failing since TIME, while 2 instances are serving. ${text}`,
@@ -154,9 +155,7 @@ test.each<[string, () => unknown]>([
   const { summary, facts } = await whyOf(world, 'billing');
   expect(summary).not.toContain('timed out');
   // The caller has reported 20 failures, so the fact must not read like their total.
-  expect(facts.map(({ text }) => text)).toContain(
-    '10 of 10 calls from shop to billing-1 timed out, counting only the last report of each caller.',
-  );
+  expect(facts.map(({ text }) => text)).toContain('10 or more calls from shop to billing-1 timed out.');
 });
 
 test('a lost instance ranks first, and does not hide the calls', async () => {

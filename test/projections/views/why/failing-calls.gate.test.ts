@@ -63,7 +63,7 @@ describe("one caller's failures", () => {
   test('point to the caller if it could not send its calls', async () => {
     const since = world.call({ shop: { 'pay-1': { calls: 0, unsent: 30, shortage: 'descriptors' } } }, 3);
     expect((await why('shop')).began_at).toBe(since);
-    const text = 'The caller shop-1 at 10.0.0.7 has run out of file descriptors, and could not send 30 calls to pay.';
+    const text = 'The caller shop-1 at 10.0.0.7 has run out of file descriptors in 30 attempts to call pay.';
     expect(readsOf(world).overview.problems.map(({ service }) => service)).toEqual(['shop']);
     for (const service of ['shop', 'pay']) expect((await why(service)).summary).toContain(text);
     world.wait(25);

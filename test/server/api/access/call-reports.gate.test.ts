@@ -61,6 +61,11 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     await expect(send({ caller, instances: [unsent] })).resolves.toBeUndefined();
   });
 
+  test('a report can count the first attempts', async () => {
+    const counts = { ...failed(), first_attempts: 2, first_failures: 0, mixed_failures: true };
+    await expect(send({ caller, instances: [counts] })).resolves.toBeUndefined();
+  });
+
   test('a long or invalid report is refused', async () => {
     await expect(send({ caller, instances: Array(51).fill(failed()) })).rejects.toThrow('at most 50 instances');
     for (const wrong of [
@@ -68,6 +73,11 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
       { failures: -1 },
       { failure: '<b>' },
       { failure: undefined },
+      { first_attempts: 1 },
+      { first_failures: 0 },
+      { first_attempts: 1_000, first_failures: 0 },
+      { first_attempts: 1, first_failures: 2 },
+      { mixed_failures: true, first_attempts: -1, first_failures: 0 },
       { unsent: 1 },
       { unsent: 1, shortage: 'luck' },
     ])

@@ -7,8 +7,9 @@ import type { Fleet } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import { declaredBy } from '../registrations.ts';
 import { msOfTimestamp, type Reports } from '../reports.ts';
-import { type Range, reportEveryMs, SeenCalls } from '../seen-calls.ts';
+import { isWithin, reportEveryMs, SeenCalls } from '../seen-calls.ts';
 import type { Place } from '../truth.ts';
+import { CallsCounted } from './calls-counted.ts';
 import { factsIn, placesIn } from './facts-true.ts';
 
 /** The first report of an outage arrives within this time of its first failure, if all calls fail. */
@@ -22,16 +23,6 @@ const lastingPeriods = 5;
 
 /** A seldom caller repeats a failure for this long. */
 const repeatedMs = 300_000;
-
-interface Claim {
-  readonly instances: readonly string[];
-  readonly callers: readonly string[];
-  readonly calls: number;
-  readonly failures: number;
-  readonly text: string;
-}
-
-const isWithin = (count: number, { least, most }: Range): boolean => count >= least && count <= most;
 
 /** Judges the claims about the calls to one service, and about those that it makes. */
 export class CallsClaimed {
@@ -47,6 +38,7 @@ export class CallsClaimed {
 
   judgeClaims(reports: Reports): void {
     for (const fact of factsIn(reports, this.#service)) this.#judgeFact(fact);
+    new CallsCounted(this.#fleet, this.#service).judge(reports);
     const alarm = reports.verdict?.failing_calls;
     if (alarm?.instances.length) {
       const places = this.#named(this.#hearing.places, alarm.instances);
@@ -98,43 +90,11 @@ export class CallsClaimed {
     const isSeen =
       places.every(hasFailures) && callers.every((name) => failed.some(({ witness }) => witness.name === name));
     story.expect('5-false-witness', isSeen, `${callers} did not see what a fact says: ${text}`);
-    if (isCurrent) this.#judgeCounts(places, { instances, callers, calls, failures, text });
-    else
-      story.expect('5-false-call-count', failures <= failed.length, `${failed.length} calls have failed, but: ${text}`);
-    this.#judgeSentence({ instances, callers, calls, failures, text });
     if (seen === 'calls' && at && instances.length > 0) this.#judgeBeginning(places, callers, at);
     if (host !== undefined) {
       const isShared = places.every((place) => host === place.host || truth.addresses.get(host)?.host === place.host);
       story.expect('5-false-shared-host', isShared, `not all of ${instances} run on ${host}: ${text}`);
     }
-  }
-
-  #judgeCounts(places: readonly Place[], { instances, callers, calls, failures, text }: Claim): void {
-    const { story, truth } = this.#fleet;
-    // A witness of several services can begin to count one of them in the middle of a period.
-    const { failed, worked } = new SeenCalls(truth, places, callers).counts(
-      (witness, place) =>
-        instances.length > 0 && !!witness.place && this.#hearing.isHeard(witness) && this.#hearing.isSteady(place),
-    );
-    const saw = `${failed.least} to ${failed.most} failures and ${worked.least} to ${worked.most} successes`;
-    const isTrue = isWithin(failures, failed) && isWithin(calls - failures, worked);
-    story.expect(
-      '5-false-call-count',
-      isTrue,
-      `${callers} saw ${saw}, but a fact counts ${failures} of ${calls}: ${text}`,
-    );
-  }
-
-  /** The words of a fact have the numbers of its fields. */
-  #judgeSentence({ calls, failures, text }: Claim): void {
-    const stated = [...text.matchAll(/(\d+) of (\d+) calls?/g)];
-    const sumOf = (group: number) => stated.reduce((sum, match) => sum + Number(match[group]), 0);
-    if (stated.length > 0)
-      this.#fleet.story.expect(
-        '5-false-number',
-        sumOf(1) === failures && sumOf(2) === calls,
-        `a fact counts ${failures} of ${calls} calls, but says: ${text}`,
-      );
   }
 
   /** An outage begins with a failure, and no restart moves that beginning. */

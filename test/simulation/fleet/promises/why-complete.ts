@@ -105,7 +105,7 @@ export class WhyComplete {
       ...(isListed ? called : []).map(({ service }) => ({
         report,
         text: `calls to ${service} fail`,
-        words: [new RegExp(`from ${name} to (\\S+ instances? of )?${service}`)],
+        words: [new RegExp(`from [^.]*${name}[^.]* to (\\S+ instances? of )?${service}`)],
       })),
     ];
   }
@@ -169,7 +169,7 @@ function plain(text: string): string {
 }
 
 /** Recognises a statement at the next look, although each report of a caller changes its numbers. */
-const keyOf = (text: string): string => plain(text).replace(/\d+ of \d+ calls?/g, 'calls');
+const keyOf = (text: string): string => plain(text).replace(/(\d+ of )?\d+ (call|attempt)s?/g, 'calls');
 
 /** Returns a statement for each sentence, without the name of the service before a colon. */
 function statementsOf(report: string, text: string): Statement[] {

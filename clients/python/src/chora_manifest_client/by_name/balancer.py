@@ -124,14 +124,14 @@ class Balancer:
         available = _preferred(closed, _is_available)
         return self._substitute_among(_least_busy(self._in_own_zone(available))) if left else None
 
-    def note(self, target: Target, request: str, outcome: Outcome, is_linked: bool = False) -> None:
+    def note(self, target: Target, request: str, outcome: Outcome, is_first: bool, is_linked: bool = False) -> None:
         """Notes how an attempt has ended. Only ``Call`` calls this."""
         if not target.responses.counts(outcome, is_linked):
             return
         if outcome not in SHORTAGES and self._outliers.note(target.breaker, target.responses, request, outcome):
             self._suspect = target
         if self.settings.reporter:
-            self.settings.reporter.note(self, target, failure_of(outcome))
+            self.settings.reporter.note(self, target, failure_of(outcome), is_first)
 
     def lists(self, target: Target) -> bool:
         """Returns whether the same registration is still among the instances."""

@@ -34,6 +34,8 @@ class Call:
     _has_stalled = False
     _may_resume = False
     _has_resumed = False
+    #: Reports count a call at the instance of its first attempt. An attempt that the caller could not send is not the first.
+    _is_first_attempt = True
 
     def __init__(
         self,
@@ -133,9 +135,10 @@ class Call:
                 return
             if self._linked and self._linked.is_same(self.target):
                 with self._linked.balancer.lock:
-                    self._linked.balancer.note(self.target, self._request, outcome, is_linked=True)
+                    self._linked.balancer.note(self.target, self._request, outcome, self._is_first_attempt, is_linked=True)
             else:
-                balancer.note(self.target, self._request, outcome)
+                balancer.note(self.target, self._request, outcome, self._is_first_attempt)
+            self._is_first_attempt = self._is_first_attempt and outcome in SHORTAGES
             if outcome not in _REPEATABLE:
                 balancer.budget.succeeded()
                 if session:

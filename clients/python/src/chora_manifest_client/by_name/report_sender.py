@@ -12,6 +12,11 @@ Fields = Dict[str, Any]
 _OLDER_KINDS = {"certificate": "connection", "reset": "connection", "500": None}
 
 
+def _without_first_attempts(counts: Fields) -> Fields:
+    newer = ("first_attempts", "first_failures", "mixed_failures")
+    return {field: value for field, value in counts.items() if field not in newer}
+
+
 def _without_shortage(counts: Fields) -> Fields:
     return {field: value for field, value in counts.items() if field not in ("unsent", "shortage")}
 
@@ -23,8 +28,8 @@ def _with_older_kind(counts: Fields) -> Fields:
     return {**older, "failure": kind} if kind else {**older, "failures": 0}
 
 
-#: The first step leaves what 0.6.0 knows, and the second what 0.5.0 knows.
-_DOWNGRADES = (_without_shortage, _with_older_kind)
+#: The steps leave what 0.7.0, 0.6.0 and 0.5.0 know.
+_DOWNGRADES = (_without_first_attempts, _without_shortage, _with_older_kind)
 
 
 class CompatibleSender:
@@ -43,8 +48,8 @@ class CompatibleSender:
                 if self._is_accepted({"caller": caller, "instances": instances}):
                     return
                 self._until[step] = now + self._retry_seconds
-            instances = [each for each in older if each["calls"]]
-            if not any(each["failures"] for each in instances):
+            instances = [each for each in older if each["calls"] or "unsent" in each]
+            if not any(each["failures"] or "unsent" in each for each in instances):
                 return
         self._send({"caller": caller, "instances": instances})
 

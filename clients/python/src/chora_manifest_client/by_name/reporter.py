@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Callable, Dict, List, Optional, Tuple
 
 from ..errors import ManifestError
 from .circuit_breaker import CircuitBreaker
+from .first_attempts import FirstAttempts
 from .outcomes import SHORTAGES
 from .report_sender import CompatibleSender, Fields
 from .target import Target
@@ -42,6 +43,7 @@ class _Tally:
 
     def __init__(self, target: Target) -> None:
         self._target = target
+        self._first = FirstAttempts()
         self._calls = self._failures = self._failures_in_a_row = 0
         #: The failures in a row that earlier reports have had. Carrying successes too would hide an outage.
         self.carried = 0
@@ -52,17 +54,27 @@ class _Tally:
         #: A caller that calls seldom repeats its report until this time, so that the alarm lasts until its next call.
         self._repeats_until = 0.0
 
-    def worked(self) -> None:
+    def worked(self, is_first: bool) -> None:
         self._calls += 1
-        self._failures_in_a_row = self.carried = 0
+        self._end_row()
+        if is_first:
+            self._first.count(has_failed=False)
 
-    def failed(self, failure: str, now: float) -> None:
+    def failed(self, failure: str, is_first: bool, now: float) -> None:
         if now - self._failed_at > _MAX_GAP_SECONDS:
-            self._failures_in_a_row = self.carried = 0
+            self._end_row()
+        if failure != self._failure:
+            self._first.change_kind()
+        if is_first:
+            self._first.count(has_failed=True)
         self._calls += 1
         self._failures += 1
         self._failures_in_a_row += 1
         self._failure, self._failed_at = failure, now
+
+    def _end_row(self) -> None:
+        self._failures_in_a_row = self.carried = 0
+        self._first.end_row()
 
     def lacked(self, shortage: str) -> None:
         self._unsent += 1
@@ -82,7 +94,7 @@ class _Tally:
         is_avoided = breaker.is_tripped and (now - self._failed_at < _CARRY_SECONDS or breaker.in_flight > 0)
         carried = self.carried if is_listed and (is_avoided or self._failures or self.repeats(now)) else 0
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
-        counts.update(calls=self._calls + carried, failures=self._failures + carried)
+        counts.update(calls=self._calls + carried, failures=self._failures + carried, **self._first.take(carried > 0))
         self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _MAX_GAP_SECONDS else 0
         if self._unsent:
             counts.update(unsent=self._unsent, shortage=self._shortage)
@@ -117,8 +129,8 @@ class Reporter:
         #: The counted services that were called since the last report, or whose report is repeated. Only they need a timer.
         self._due: Dict[Balancer, _Tallies] = {}
 
-    def note(self, balancer: Balancer, target: Target, failure: Optional[str]) -> None:
-        """Counts an attempt. ``failure`` is ``None`` if the attempt has worked."""
+    def note(self, balancer: Balancer, target: Target, failure: Optional[str], is_first: bool) -> None:
+        """Counts an attempt. ``failure`` is ``None`` if the attempt has worked. ``is_first`` is false for a retry."""
         # Only its own region can judge a copy. A call to a copy still shows that the service is called.
         is_copy = bool(target.record.get("datacenter"))
         if ((is_copy or not failure) and balancer not in self._counted) or not self._caller():
@@ -131,9 +143,9 @@ class Reporter:
             if failure and failure in SHORTAGES:
                 tally.lacked(failure)
             elif failure:
-                tally.failed(failure, self._monotonic())
+                tally.failed(failure, is_first, self._monotonic())
             else:
-                tally.worked()
+                tally.worked(is_first)
 
     def _schedule(self, balancer: Balancer) -> bool:
         """Returns false if no thread can start, which must not fail the call."""
@@ -174,6 +186,14 @@ def _trouble_of(counts: Fields) -> int:
     return int(counts["failures"] + counts.get("unsent", 0))
 
 
+def _add_counts(one: Fields, other: Fields) -> Fields:
+    numbers = ("calls", "failures", "first_attempts", "first_failures", "unsent")
+    sums = {field: one[field] + other[field] for field in numbers if field in one and field in other}
+    if one["failures"] and other["failures"] and one["failure"] != other["failure"]:
+        sums["mixed_failures"] = True
+    return {**one, **other, **sums}
+
+
 def _worst_of(counts: List[Fields]) -> List[Fields]:
     """Names each instance once. Several balancers can have called the same instance."""
     merged: Dict[Tuple[str, str], Fields] = {}
@@ -181,8 +201,7 @@ def _worst_of(counts: List[Fields]) -> List[Fields]:
         key = (each["name"], each["id"])
         known = merged.get(key)
         if known and known["lease_id"] == each["lease_id"]:
-            summed = [field for field in ("calls", "failures", "unsent") if field in known and field in each]
-            merged[key] = {**known, **each, **{field: known[field] + each[field] for field in summed}}
+            merged[key] = _add_counts(known, each)
         # A report exists only because of failures, so a registration without any does not replace one that has some.
         elif not known or _trouble_of(each):
             merged[key] = each
