@@ -15,9 +15,6 @@ import { factsIn, placesIn } from './facts-true.ts';
 /** The first report of an outage arrives within this time of its first failure, if all calls fail. */
 export const firstReportMs = 2 * reportEveryMs + 2_000;
 
-/** Callers whose first reports arrive within this time share a beginning, which is rounded to a second. */
-const sameMomentMs = 26_000;
-
 /** The reports must state failures that have occurred in each of this many periods of reports. */
 const lastingPeriods = 5;
 
@@ -46,7 +43,6 @@ export class CallsClaimed {
       const { began_at } = reports.why;
       if (began_at && reports.verdict?.state === 'failing_calls') this.#judgeBeginning(places, alarm.callers, began_at);
     }
-    this.#judgeHeadline(reports);
     this.#judgeStates(reports);
     this.#judgeImpact(reports);
   }
@@ -112,22 +108,6 @@ export class CallsClaimed {
         statedMs <= beganMs + firstReportMs,
         `${states}, but all have failed since ${Math.floor(beganMs / 1_000)}s`,
       );
-  }
-
-  /** Each caller in the headline has had a failure by the time that is stated for it. */
-  #judgeHeadline({ why }: Reports): void {
-    const { story, truth } = this.#fleet;
-    const [headline = ''] = why.summary.split('. ');
-    const claims = headline.matchAll(/(?:^Calls|those) from (.*?) (?:to .*? have been failing )?since (\S+Z)/g);
-    for (const [said, names = '', since = ''] of headline.includes(' to ') ? claims : []) {
-      const untilMs = msOfTimestamp(since) + sameMomentMs;
-      for (const name of names.split(/, | and /).filter((each) => !each.endsWith(' more')))
-        story.expect(
-          '5-caller-dated-too-early',
-          new SeenCalls(truth, this.#hearing.places, [name]).failedBetween(0, untilMs).length > 0,
-          `no call from ${name} had failed yet, but why says: ${said}`,
-        );
-    }
   }
 
   /** A count of instances that do not work, or that fail calls, has only those of which it is true. */

@@ -163,9 +163,9 @@ export class WhyComplete {
   }
 }
 
-/** `status` shows times in the local zone. */
+/** `status` shows times in the local zone, and recent ones without their date. */
 function plain(text: string): string {
-  return text.replace(/\d{4}-\d\d-\d\d[T ][\d:]{8}(\.\d+)?Z?/g, 'time').toLowerCase();
+  return text.replace(/(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?/g, 'time').toLowerCase();
 }
 
 /** Recognises a statement at the next look, although each report of a caller changes its numbers. */
