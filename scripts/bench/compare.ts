@@ -37,6 +37,8 @@ export interface Case {
   readonly contenders: readonly Contender[];
   /** The contender that the ratios refer to. By default, there is a ratio to each etcd that is asked without TLS. */
   readonly reference?: Contender | undefined;
+  /** How long each contender has this load before its first round, if not for the usual time of its system. */
+  readonly firstWarmUpMs?: number;
 }
 
 const throughputColumns: readonly Column[] = [
@@ -88,7 +90,7 @@ const ownRequests = 64;
  * In the first round of a case, its code has yet to be compiled: three members on two cores need
  * seconds for that. They also finish the snapshot of the case before.
  */
-const firstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
+const usualFirstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
 
 export type Round = Readonly<Record<string, number>>;
 
@@ -188,7 +190,7 @@ async function measureUnderOneLeader(
 /** One run with one system: the others are stopped meanwhile. */
 async function measure(
   stage: Stage,
-  { inFlight, via }: Case,
+  { inFlight, via, firstWarmUpMs }: Case,
   contender: Contender,
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
@@ -200,7 +202,7 @@ async function measure(
     stage.load({ targets, request, inFlight, durationMs: forMs, numbers: contender.numbers() });
   const handledBefore = await system.handled();
   const revisionBefore = await system.revision();
-  const compiling = isFirst ? await load(firstWarmUpMs[system.name]) : null;
+  const compiling = isFirst ? await load(firstWarmUpMs ?? usualFirstWarmUpMs[system.name]) : null;
   const warmedUp = await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());

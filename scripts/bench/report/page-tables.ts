@@ -108,9 +108,23 @@ const rates: PageTable = {
       rate,
     ]),
     beside('heartbeats on 64 streams to the leader (etcd: a keep-alive)', heartbeatsAtLeader),
+    beside('heartbeats on 256 streams to all members (etcd: a keep-alive)', [
+      'heartbeats',
+      '256 streams',
+      'one a message',
+      'keep-alive',
+      rate,
+    ]),
     alone('heartbeats on 64 streams, 100 in a message', 'heartbeats', ['streams', 'manifest', '100 a message', rate]),
     beside('registrations (etcd: a lease grant and a put)', registrations),
     beside('registrations (etcd: a put without a lease)', ['registrations', '256 in flight', 'gRPC', 'put', rate]),
+    beside('registrations at warm members (etcd: a lease grant and a put)', [
+      'registrations',
+      'warm',
+      'gRPC',
+      'grant and put',
+      rate,
+    ]),
   ],
 };
 

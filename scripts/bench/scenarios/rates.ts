@@ -10,6 +10,9 @@ import * as workloads from '../workloads.ts';
 const instances = 1_000;
 const inFlight = 256;
 
+/** After this time under load, the members have compiled their code, and their heaps have grown. */
+const longWarmUpMs = 30_000;
+
 export const heartbeat: Load = {
   operation: 'gRPC',
   request: workloads.heartbeatGrpc,
@@ -90,7 +93,7 @@ export const lookups = rates(
 export const heartbeats = rates(
   'heartbeats',
   'Heartbeats',
-  `${inFlight} requests for 1,000 instances are in flight at all members. Manifest replicates and syncs every heartbeat, as etcd does a put. Then 10,000 instances use 64 streams, first to all members and then only to the leader. etcd neither replicates nor syncs a keep-alive, and its followers forward each one to the leader. Batches have no ratio, because they keep 100 times as many heartbeats in flight.`,
+  `${inFlight} requests for 1,000 instances are in flight at all members. Manifest replicates and syncs every heartbeat, as etcd does a put. Then 10,000 instances use 64 streams, first to all members and then only to the leader. The last case has ${inFlight} streams to all members, and so as many heartbeats in flight as the first. etcd neither replicates nor syncs a keep-alive, and its followers forward each one to the leader. Batches have no ratio, because they keep 100 times as many heartbeats in flight.`,
   async (stage) => {
     // More than are under way at once: no two heartbeats of one instance meet in a log entry and count as one.
     const many = 10_000;
@@ -113,6 +116,7 @@ export const heartbeats = rates(
       await heartbeatCase(stage, fleets),
       { name: 'streams', inFlight: 64, via: 'all', contenders },
       ...further<Case>(stage, { name: 'streams at the leader', inFlight: 64, via: 'leader', contenders: singles }),
+      ...further<Case>(stage, { name: `${inFlight} streams`, inFlight, via: 'all', contenders: singles }),
     ];
   },
 );
@@ -120,7 +124,7 @@ export const heartbeats = rates(
 export const registrations = rates(
   'registrations',
   'Registrations of new instances',
-  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader.`,
+  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader. For the warm case, the same members then get ${longWarmUpMs / 1_000} s of the load before the first round, and keep all records.`,
   async (stage) => {
     const contenders = await beside(
       stage,
@@ -131,9 +135,17 @@ export const registrations = rates(
         ...further<Load>(stage, { ...put, effect: 'new' }),
       ],
     );
+    const withLeases = contenders.filter(({ operation }) => operation !== put.operation);
     return [
       { name: `${inFlight} in flight`, inFlight, via: 'all', contenders },
       ...further<Case>(stage, { name: 'one at a time', inFlight: 1, via: 'leader', contenders }),
+      ...further<Case>(stage, {
+        name: 'warm',
+        inFlight,
+        via: 'all',
+        contenders: withLeases,
+        firstWarmUpMs: longWarmUpMs,
+      }),
     ];
   },
 );
