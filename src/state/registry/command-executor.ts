@@ -33,7 +33,8 @@ import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import { checkLevel, levelOf } from './levels.ts';
+import { isIgnoredAt } from './legacy/ignored-commands.ts';
+import { checkLevel } from './levels.ts';
 import { LocalInstances } from './local-instances.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
@@ -178,6 +179,7 @@ export class CommandExecutor<Reader = unknown> {
     if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
     const refusal = refusalAtBoundary(command, this.#catalog, this.copies, this.has) ?? this.sources.refusalOf(command);
     if (refusal) return refusal;
+    if (isIgnoredAt(this.featureLevel, command)) return { type: 'done' };
     switch (command.type) {
       case 'register':
         return (
@@ -212,23 +214,23 @@ export class CommandExecutor<Reader = unknown> {
       case 'open-term':
         return yield* this.#openTerm(command, lastWriteMs);
       case 'note-cluster':
-        if (this.featureLevel >= levelOf(command)) this.#journal(() => this.cluster.noted(command, this));
+        this.#journal(() => this.cluster.noted(command, this));
         return { type: 'done' };
       case 'record-audit':
-        if (this.has.audit) this.#journal(() => this.audit.record(command, this.leaseMs));
+        this.#journal(() => this.audit.record(command, this.leaseMs));
         return { type: 'done' };
       case 'transact-keys':
-        return this.featureLevel >= levelOf(command) ? this.keys.execute(command, this.locks) : { type: 'done' };
+        return this.keys.execute(command, this.locks);
       case 'claim-lock':
       case 'release-claim':
       case 'revoke-lock':
       case 'create-session':
       case 'destroy-session':
-        return this.has.locks ? yield* this.locks.execute(command) : { type: 'done' };
+        return yield* this.locks.execute(command);
       case 'open-source':
       case 'change-source':
       case 'delete-source':
-        return this.has.sources ? yield* this.sources.execute(command) : { type: 'done' };
+        return yield* this.sources.execute(command);
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
@@ -237,15 +239,12 @@ export class CommandExecutor<Reader = unknown> {
       case 'note-token-use':
         return this.tokens.execute(command, this.wallMs, this.revision);
       case 'delete-token':
-        return this.#changeToken(command);
       case 'update-token':
-        return this.featureLevel >= levelOf(command) ? this.#changeToken(command) : { type: 'done' };
+        return this.#changeToken(command);
       case 'invite-nodes':
       case 'revoke-node-invitation':
       case 'enrol-node':
-        return this.featureLevel >= levelOf(command)
-          ? this.nodeInvitations.execute(command, this.wallMs)
-          : { type: 'done' };
+        return this.nodeInvitations.execute(command, this.wallMs);
     }
   }
 
@@ -270,7 +269,6 @@ export class CommandExecutor<Reader = unknown> {
   }
 
   #expect(command: ExpectCommand): CommandResult {
-    if (!this.has.expectations) return { type: 'done' };
     this.projection.expect(command.name, command.environment, command.count, {
       atMs: this.wallMs,
       revision: this.revision,
@@ -292,8 +290,7 @@ export class CommandExecutor<Reader = unknown> {
       this.cluster.events.entries.some(
         (event) => event.type === 'expected' && event.atMs >= atMs && event.revision >= revision,
       );
-    if (this.has.rosterAlignment && !isOvertaken)
-      yield* this.projection.aligning(command, isUnchanged, this.wallMs, this.has.emptyRosters);
+    if (!isOvertaken) yield* this.projection.aligning(command, isUnchanged, this.wallMs, this.has.emptyRosters);
     return { type: 'done' };
   }
 

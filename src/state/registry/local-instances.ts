@@ -49,6 +49,8 @@ import { InstanceDrains } from './drains/instance-drains.ts';
 import { nodeOfRemains, remainsOf } from './drains/removed-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { refusalOfEnvironment } from './further-environments.ts';
+import { adaptPresumption } from './legacy/older-presumptions.ts';
+import { adaptDeparture, adaptTombstone } from './legacy/older-removals.ts';
 import { movedToProduction } from './legacy/stored-production.ts';
 import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
@@ -337,7 +339,7 @@ export class LocalInstances {
     const checks = before.checks?.map((state, at) =>
       at === ofTtl ? withResult(state, heartbeatsExcused, this.#nextMoment()) : state,
     );
-    if (checks) this.#setStates(before, checks, presumptionOf(before, true));
+    if (checks) this.#setStates(before, checks, presumptionOf(before));
     else if (before.status === 'up')
       this.#replace(before, renewed(before, before, 'unknown', ++this.#host.revision, 'up'));
     return this.#catalog.byLease(item.leaseId);
@@ -356,7 +358,7 @@ export class LocalInstances {
       const isDoubted = formerPrimaries?.has(rows.leaseIdAt(slot));
       if (formerPrimaries && !isDoubted && routine.restart(slot, renewal)) return;
       const before = rows.at(slot);
-      this.#restart(before, formerPrimaries ? presumptionOf(before, has.failedChecks) : undefined);
+      this.#restart(before, formerPrimaries ? adaptPresumption(presumptionOf(before), before, has) : undefined);
       if (isDoubted) this.doubt(before.leaseId);
     };
     let count = 0;
@@ -405,18 +407,22 @@ export class LocalInstances {
   #remove(instance: Instance, cause: Tombstone['cause'], reason?: string): void {
     const { name, id } = instance.registration;
     this.#catalog.remove(instance);
-    this.#tombstones.add({
+    const { has } = this.#host;
+    const tombstone: Tombstone = {
       name,
       id,
       leaseId: instance.leaseId,
       cause,
       atWallMs: this.#host.wallMs,
       atLeaseMs: this.#host.leaseMs,
-      ...nodeOfRemains(instance, this.#host.has),
-      ...remainsOf(instance, cause, this.#host.has, reason),
-    });
+      ...nodeOfRemains(instance),
+      ...remainsOf(instance, cause, reason),
+    };
+    this.#tombstones.add(adaptTombstone(tombstone, instance, has));
     // A departure can refuse the drain of its node, and hide that of another environment's instance with the same id.
-    const departure = yieldsToNode(instance.registration, this.#host.has) ? null : departureOf(instance, this.#host);
+    const departure = yieldsToNode(instance.registration, has)
+      ? null
+      : adaptDeparture(departureOf(instance, this.#host), has);
     if (departure) this.#tombstones.addDeparture(departure);
     this.#host.revision++;
     this.#announce(cause, instance, instance);

@@ -8,10 +8,12 @@ import {
   inService,
   maxWeight,
   orDefault,
+  type StoredMaintenance,
   storedMaintenance,
 } from '../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
+import { adaptMaintenance } from './legacy/older-drains.ts';
 
 interface MaintenanceChange {
   /** The settings as the instance stores them, with the reason and the note of a drain. */
@@ -29,23 +31,24 @@ export function maintenanceAfter(
   const before = previous ?? inService;
   const holders = holdersAfter(command, holdersOf(previous), scope);
   const maintenance = { draining: holders.length > 0, weight: weight ?? before.weight };
-  // A drain keeps its first reason. From level 9 on, a drain without a reason can get one, which makes it Consul's maintenance.
-  const earlier = previous?.draining ? previous.reason : reason;
-  const why = holders.includes('maintenance') && (earlier ?? (has.maintenanceTakeover ? reason : undefined));
+  // A drain keeps its first reason. A drain without a reason can get one, which makes it Consul's maintenance.
+  const earlier = previous?.draining ? previous.reason : undefined;
+  const why = holders.includes('maintenance') && (earlier ?? reason);
   const others = holders.filter((each) => each !== 'maintenance');
-  const bringsNote = draining && has.reasons && maySetNote(command, previous, scope);
+  const bringsNote = draining && maySetNote(command, previous, scope);
   // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
   const keepsNote = draining === false ? others.length > 0 : maintenance.draining;
-  const stored = storedMaintenance({
+  const settings: StoredMaintenance = {
     ...maintenance,
     reason: why || undefined,
     note: keepsNote ? (bringsNote && command.note) || previous?.note : undefined,
     drainedAtMs: maintenance.draining ? previous?.drainedAtMs : undefined,
-    holders: has.guardedDrains ? others : undefined,
+    holders: others,
     run: previous?.run,
     nodeRun: previous?.nodeRun,
     isNamed: previous?.isNamed,
-  });
+  };
+  const stored = storedMaintenance(adaptMaintenance(settings, previous, has));
   const isSame =
     maintenance.draining === before.draining &&
     maintenance.weight === before.weight &&

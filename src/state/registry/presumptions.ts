@@ -8,20 +8,14 @@
 import type { CheckState } from '../../shared/replicated/checks/checks.ts';
 import { conditionOf, isUnchecked } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
-import { isEngineSilent } from '../../shared/replicated/nodes/engine-check.ts';
 import type { Presumption } from '../../shared/replicated/records.ts';
 import { isExcused } from './check-states.ts';
 
-/**
- * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.
- * @param coversChecks whether the cluster has the capability `failedChecks`
- */
-export function presumptionOf(instance: InstanceHeader, coversChecks = false): Presumption | undefined {
+/** Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first. */
+export function presumptionOf(instance: InstanceHeader): Presumption | undefined {
   const { health } = conditionOf(instance);
-  // Members of earlier levels take a silent container engine for an ordinary warning.
-  if (!coversChecks && health === 'presumed' && instance.checks?.some(isEngineSilent)) return 'warning';
   if (health === 'up' || health === 'presumed') return 'up';
-  return health === 'warning' || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health : undefined;
+  return health === 'warning' || health === 'unhealthy' ? health : undefined;
 }
 
 /** Returns whether an instance is as a mass silence leaves it: presumed, and without a leadership or a session. */

@@ -10,17 +10,17 @@ import { capabilitiesAt, firstLevel, latestLevel } from '../../shared/replicated
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, NotedMember, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Status } from '../../shared/replicated/records.ts';
-import { BlockDecoder, BlockEncoder, beginsBlock } from '../instance-encoding/instance-blocks.ts';
-import { lineOf, parseInstanceLine } from '../instance-encoding/instance-lines.ts';
+import { BlockDecoder, beginsBlock } from '../instance-encoding/instance-blocks.ts';
+import { parseInstanceLine } from '../instance-encoding/instance-lines.ts';
 import { checkCounts, parsed } from '../instance-encoding/stored-values.ts';
 import { beginsColumns, ColumnDecoder, linesOfColumns, verify } from './catalog/column-blocks.ts';
-import { instanceOf, textsOf } from './catalog/packed-registration.ts';
 import { Rows, simplyUp } from './catalog/rows.ts';
 import { parseDeparture } from './drains/departures.ts';
 import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
 import { parseKeyDeletion, parseKeyEntry, parseLockDelay, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
+import { encodeWithoutColumns } from './legacy/older-snapshots.ts';
 import { checkLevel } from './levels.ts';
 import { checkedVacancy, type LeaderVacancy } from './locks/elections.ts';
 import { parseBareLease } from './locks/lease-encoding.ts';
@@ -41,8 +41,6 @@ import type { TokenChange } from './token-table.ts';
 
 /** Chunks are measured in characters, so a chunk with text outside ASCII has more bytes than this. */
 const defaultChunkBytes = 256 * 1024;
-
-const instancesPerBlock = 128;
 
 export interface CaptureHeader {
   /** The feature level of the state. A member that does not support this level cannot read the snapshot. */
@@ -190,24 +188,12 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
   const counts = Object.fromEntries(counted.map((name) => [name, capture[name].length]));
   yield `${JSON.stringify({ ...header, instances: instances.length, ...counts })}\n`;
   const has = capabilitiesAt(header.format);
-  if (has.instanceColumns) yield* linesOfColumns(instances);
-  else if (has.instanceBlocks) yield* blocksOf(instances);
-  else for (const instance of instances) yield lineOf(instanceOf(instance));
+  yield* has.instanceColumns ? linesOfColumns(instances) : encodeWithoutColumns(instances, has);
   for (const name of counted) {
     if (name === 'keys') for (const entry of capture.keys) yield `${JSON.stringify(storedEntryOf(entry))}\n`;
     else if (name === 'requests') for (const request of capture.requests) yield `${textOfRequest(request)}\n`;
     else for (const item of capture[name]) yield `${JSON.stringify(item)}\n`;
   }
-}
-
-function* blocksOf(instances: Iterable<InstanceHeader>): Generator<string, void, undefined> {
-  const encoder = new BlockEncoder();
-  let count = 0;
-  for (const instance of instances) {
-    encoder.addHeader(instance, textsOf(instance.registration));
-    if (++count % instancesPerBlock === 0) yield* encoder.takeLines();
-  }
-  yield* encoder.takeLines();
 }
 
 /**

@@ -25,7 +25,7 @@ export const presumptionMutations: readonly Mutation[] = [
     problem: null,
     title: 'A cold start gives traffic to an instance that was unhealthy',
     file: 'src/state/registry/presumptions.ts',
-    search: " || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health",
+    search: " || health === 'unhealthy' ? health",
     replacement: ' ? health',
     caughtBy: [
       { test: unitTests, named: 'gets no traffic back' },

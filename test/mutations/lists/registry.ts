@@ -126,8 +126,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: 35,
     title: 'Nobody remembers that an instance is gone',
     file: 'src/state/registry/local-instances.ts',
-    search: '    this.#tombstones.add({',
-    replacement: '    void ({',
+    search: 'this.#tombstones.add(adaptTombstone(',
+    replacement: 'void (adaptTombstone(',
     caughtBy: [
       { test: 'test/state/registry/registry-state.test.ts', named: 'late heartbeat:' },
       { simulatorSeeds: 30 },

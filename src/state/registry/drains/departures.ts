@@ -11,9 +11,10 @@ import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { DrainGuard, Registration } from '../../../shared/replicated/records.ts';
 import { checkCounts, parsed } from '../../instance-encoding/stored-values.ts';
+import { unitAt } from '../legacy/older-drains.ts';
 import { siteHashOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';
-import { type Now, unitAt } from './turns.ts';
+import type { Now } from './turns.ts';
 
 /**
  * The removal of an instance from a node. Unlike a tombstone, it outlasts the return of the instance, and so can show a
@@ -23,7 +24,7 @@ export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'
   /** The name of the node in lower case. */
   readonly node: string;
   readonly place?: string;
-  /** The spelling, even if it equals the name. It is absent without the capability `spellings`, and if the name can have no other one. */
+  /** The spelling, even if it equals the name. It is absent if the name can have no other one, and at older feature levels. */
   readonly consul_name?: string;
   readonly leaseId: number;
   readonly lifeMs: number;
@@ -33,20 +34,19 @@ export interface Departure extends Pick<Registration, 'name' | 'id' | 'metadata'
 export function departureOf(instance: Instance, now: Now): Departure | null {
   const { registration, maintenance, leaseId, registeredAtMs } = instance;
   const node = registration.compat?.consul.hosted && nodeNameOf(registration);
-  if (!now.has.departures || !node || isNodeInstance(registration)) return null;
+  if (!node || isNodeInstance(registration)) return null;
   // An agent that returns asks for its maintenance again, and must get it.
   if (holdersOf(maintenance).includes('maintenance')) return null;
   const { name, id, metadata } = registration;
   const { environment } = metadata;
   const place = siteHashOf(registration);
-  const isSpelled = now.has.spellings && canHaveSpellings(name);
   return {
     name,
     id,
     metadata: { [nodeKey]: node, ...(environment && { environment }), min_up: minUpOf(metadata) ?? 0 },
     node: node.toLowerCase(),
     ...(place && { place }),
-    ...(isSpelled && { consul_name: consulNameOf(registration) ?? name }),
+    ...(canHaveSpellings(name) && { consul_name: consulNameOf(registration) ?? name }),
     leaseId,
     lifeMs: Math.max(0, now.wallMs - registeredAtMs),
     atLeaseMs: now.leaseMs,

@@ -17,11 +17,12 @@ import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';
 import { notListed } from '../command-results.ts';
+import { unitAt } from '../legacy/older-drains.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
 import { shortfallOfDepartures } from './departures.ts';
 import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
-import { heldBy, type Now, shortfallFor, unitAt } from './turns.ts';
+import { heldBy, type Now, shortfallFor } from './turns.ts';
 
 type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance'>;
 
@@ -125,7 +126,6 @@ export class Drains {
   /** This does not pause, so that no reader sees a node of which only a part drains. */
   // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
-    if (!this.#position.has.nodeDrains) return { type: 'done' };
     const { draining, holder, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
     const mayChange = (registration: Registration): boolean =>

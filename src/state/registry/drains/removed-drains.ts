@@ -39,17 +39,16 @@ function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly Dr
 }
 
 /** Among the tokens of nodes, only that of the instance's own node may end the drain that it leaves. */
-export function nodeOfRemains({ registration, maintenance }: Instance, has: Capabilities): Pick<Tombstone, 'node'> {
-  const node = has.nodeLimits && maintenance && owningNodeOf(registration);
+export function nodeOfRemains({ registration, maintenance }: Instance): Pick<Tombstone, 'node'> {
+  const node = maintenance && owningNodeOf(registration);
   if (!node) return {};
   // No node has a longer name than 253 characters, so the rest of such a value decides nothing.
-  return { node: has.tombstoneByteLimits && node.length > 254 ? copyOf(node.slice(0, 254)) : node };
+  return { node: node.length > 254 ? copyOf(node.slice(0, 254)) : node };
 }
 
 export function remainsOf(
   instance: Instance,
   cause: Tombstone['cause'],
-  has: Capabilities,
   reason?: string,
 ): Pick<Tombstone, 'drain' | 'kept'> {
   const { registration, maintenance } = instance;
@@ -61,7 +60,7 @@ export function remainsOf(
   const drain = settings && { drain: { settings, metadata, ...(place && { place }) } };
   const hosted = registration.compat?.consul.hosted;
   // A client of Consul's API sends no lease id, so nothing would show that the same process has returned.
-  if (!has.keptDrains || (registration.compat && !hosted)) return { ...drain };
+  if (registration.compat && !hosted) return { ...drain };
 
   const isNode = isNodeInstance(registration);
   // An agent gives a reason if a process has ended. As after an expiry, nobody has withdrawn the service, and it may return.

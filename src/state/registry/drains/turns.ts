@@ -1,12 +1,6 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/replicated/drains/guard.ts`. */
 
-import {
-  countOf,
-  type DrainedUnit,
-  isGuarded,
-  type Shortfall,
-  shortfallOf,
-} from '../../../shared/replicated/drains/guard.ts';
+import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../../shared/replicated/drains/guard.ts';
 import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
 import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
@@ -16,14 +10,10 @@ import { unpackRegistration } from '../../../shared/replicated/instance-header.t
 import type { SetMaintenanceCommand, Stamp } from '../../../shared/replicated/machine.ts';
 import type { DrainGuard } from '../../../shared/replicated/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
+import { omitLabels, unitAt } from '../legacy/older-drains.ts';
 import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly has: Capabilities };
-
-export function unitAt({ has }: Now): DrainedUnit {
-  if (has.processes) return 'processes';
-  return has.servers ? 'servers' : 'registrations';
-}
 
 /** @param listed all instances of one service */
 export function shortfallFor(
@@ -37,7 +27,7 @@ export function shortfallFor(
   // A maintenance spares the newer ids of a process, so those still count.
   const unit = guard.holder && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
   const shortfall = shortfallOf(instances, ids, min_up, unit);
-  if (!now.has.restartRuns) return shortfall && withoutLabels(shortfall);
+  if (!now.has.restartRuns) return omitLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   for (const instance of withLongestFailures(
     instances.filter((each) => ids.includes(each.registration.id)),
@@ -108,8 +98,4 @@ function failedMsOf({ registration, checks, leaseRenewedAtMs }: InstanceHeader, 
 
 function secondsOf(ms: number): number {
   return Math.max(1, Math.ceil(ms / 1_000));
-}
-
-function withoutLabels({ labels: _labels, ...shortfall }: Shortfall): Shortfall {
-  return shortfall;
 }
