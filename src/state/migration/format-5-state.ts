@@ -1,5 +1,14 @@
 import { firstLevel } from '../../shared/replicated/feature-levels.ts';
-import type { Command, Instance, Tombstone } from '../../shared/replicated/machine.ts';
+import type {
+  Command,
+  DeregisterCommand,
+  ExpireCommand,
+  HeartbeatsCommand,
+  Instance,
+  OpenTermCommand,
+  RegisterCommand,
+  Tombstone,
+} from '../../shared/replicated/machine.ts';
 import type { Status } from '../../shared/replicated/records.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../registry/commands.ts';
@@ -85,40 +94,49 @@ class OldState {
     this.#requests.remember({ requestId, atLeaseMs: now.leaseMs, result: { type: 'done' } });
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   #execute(command: Command): void {
-    const now = this.#now;
-    if (command.type === 'register') {
-      const { name, metadata } = command.registration;
-      const lacksDependency = metadata.dependencies?.some((each) => each !== name && !this.#services.get(each)?.size);
-      if (!(command.validateDependencies && lacksDependency)) this.#register(command);
-    } else if (command.type === 'heartbeats') {
-      for (const leaseId of command.leaseIds) {
-        const instance = this.#instances.get(leaseId);
-        if (instance) this.#change(instance, 'up', { ...this.#renewal, lastHeartbeatMs: now.wallMs });
-      }
-    } else if (command.type === 'deregister') {
-      const instance = this.#find(command);
-      if (instance && [null, instance.leaseId].includes(command.leaseId)) this.#remove(instance, 'deregistered');
-    } else if (command.type === 'expire' && command.term === now.term) {
-      for (const { leaseId, heartbeatIndex, to } of command.items) {
-        const instance = this.#instances.get(leaseId);
-        if (instance?.lastHeartbeatIndex !== heartbeatIndex) continue;
-        if (to === 'removed') this.#remove(instance, 'expired');
-        else if (instance.status === 'up') this.#change(instance, 'unhealthy');
-      }
-    } else if (command.type === 'open-term') {
-      now.term = Math.max(now.term, command.term);
-      if (!command.coldStart) return;
-      for (const instance of this.#instances.values()) this.#change(instance, 'unknown', this.#renewal);
+    if (command.type === 'register') this.#register(command);
+    else if (command.type === 'heartbeats') this.#renew(command);
+    else if (command.type === 'deregister') this.#deregister(command);
+    else if (command.type === 'expire') this.#expire(command);
+    else if (command.type === 'open-term') this.#openTerm(command);
+  }
+
+  #renew({ leaseIds }: HeartbeatsCommand): void {
+    for (const leaseId of leaseIds) {
+      const instance = this.#instances.get(leaseId);
+      if (instance) this.#change(instance, 'up', { ...this.#renewal, lastHeartbeatMs: this.#now.wallMs });
     }
+  }
+
+  #deregister(command: DeregisterCommand): void {
+    const instance = this.#find(command);
+    if (instance && [null, instance.leaseId].includes(command.leaseId)) this.#remove(instance, 'deregistered');
+  }
+
+  #expire({ term, items }: ExpireCommand): void {
+    if (term !== this.#now.term) return;
+    for (const { leaseId, heartbeatIndex, to } of items) {
+      const instance = this.#instances.get(leaseId);
+      if (instance?.lastHeartbeatIndex !== heartbeatIndex) continue;
+      if (to === 'removed') this.#remove(instance, 'expired');
+      else if (instance.status === 'up') this.#change(instance, 'unhealthy');
+    }
+  }
+
+  #openTerm({ term, coldStart }: OpenTermCommand): void {
+    this.#now.term = Math.max(this.#now.term, term);
+    if (coldStart) for (const instance of this.#instances.values()) this.#change(instance, 'unknown', this.#renewal);
   }
 
   get #renewal(): Pick<Instance, 'leaseRenewedAtMs' | 'lastHeartbeatIndex'> {
     return { leaseRenewedAtMs: this.#now.leaseMs, lastHeartbeatIndex: this.#index };
   }
 
-  #register({ registration }: Pick<Instance, 'registration'>): void {
+  #register({ registration, validateDependencies }: RegisterCommand): void {
+    const { name, metadata } = registration;
+    const lacksDependency = metadata.dependencies?.some((each) => each !== name && !this.#services.get(each)?.size);
+    if (validateDependencies && lacksDependency) return;
     const now = this.#now;
     const before = this.#find(registration);
     if (before) this.#instances.delete(before.leaseId);

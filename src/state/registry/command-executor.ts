@@ -8,6 +8,7 @@ import type { InstanceHeader } from '../../shared/replicated/instance-header.ts'
 import type {
   AlignRostersCommand,
   Command,
+  CommandRefusal,
   CommandResult,
   ExpectCommand,
   ExpireCommand,
@@ -170,26 +171,18 @@ export class CommandExecutor<Reader = unknown> {
   }
 
   /** @param lastWriteMs the wall clock in the stamp of the previous command */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {
     this.#reason = undefined;
     this.#actor = 'actor' in command ? command.actor : undefined;
-    const limit = nodeLimitOf(command);
-    const crossing = limit && this.#nodes.crossingOf(command, limit);
-    if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
-    const refusal = refusalAtBoundary(command, this.#catalog, this.copies, this.has) ?? this.sources.refusalOf(command);
+    const refusal = this.#findRefusal(command);
     if (refusal) return refusal;
     if (isIgnoredAt(this.featureLevel, command)) return { type: 'done' };
     switch (command.type) {
       case 'register':
-        return (
-          (this.has.exclusiveNodeNames && refusalOfTakenName(command, this.#catalog)) ||
-          this.#instances.register(command)
-        );
+        return this.#instances.register(command);
       case 'heartbeats':
         return yield* this.#instances.heartbeats(command);
       case 'deregister':
-        if (this.has.reasons) this.#reason = command.reason;
         return this.#deregister(command);
       case 'set-maintenance':
         return this.#drains.ofInstance(command);
@@ -204,11 +197,7 @@ export class CommandExecutor<Reader = unknown> {
       case 'set-check':
         return this.#instances.setCheck(command);
       case 'report-checks':
-        for (const report of command.reports) {
-          this.#instances.reportCheck(report);
-          yield;
-        }
-        return { type: 'done' };
+        return yield* this.#instances.reportChecks(command);
       case 'expire':
         return yield* this.#expire(command);
       case 'open-term':
@@ -248,6 +237,17 @@ export class CommandExecutor<Reader = unknown> {
     }
   }
 
+  /** Refuses a command that reaches beyond the node or the environments of its caller, or takes what has another owner. */
+  #findRefusal(command: Command): CommandRefusal | null {
+    const limit = nodeLimitOf(command);
+    const crossing = limit && this.#nodes.crossingOf(command, limit);
+    if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
+    const { has } = this;
+    const refusal = refusalAtBoundary(command, this.#catalog, this.copies, has) ?? this.sources.refusalOf(command);
+    if (refusal) return refusal;
+    return command.type === 'register' && has.exclusiveNodeNames ? refusalOfTakenName(command, this.#catalog) : null;
+  }
+
   /** Removes the local instance of a preview whose id goes to another environment. It leaves nothing under that id. */
   removePreview(instance: Instance): void {
     this.#reason = lostIdReason;
@@ -258,6 +258,7 @@ export class CommandExecutor<Reader = unknown> {
 
   /** Only a token of the node itself can end the node's token, because the right to write is no right on tokens. */
   #deregister(command: Extract<Command, { type: 'deregister' }>): CommandResult {
+    if (this.has.reasons) this.#reason = command.reason;
     const limit = nodeLimitOf(command);
     if (command.reason !== leftOnPurpose || !limit?.isOfToken) return this.#instances.deregister(command);
     const listed = this.#catalog.registrationOf(command.name, command.id);

@@ -21,6 +21,7 @@ import type {
   Instance,
   RegisterCommand,
   RenewedLease,
+  ReportChecksCommand,
   SetCheckCommand,
   Tombstone,
 } from '../../shared/replicated/machine.ts';
@@ -103,36 +104,51 @@ export class LocalInstances {
     this.drains = new InstanceDrains(host, catalog, tombstones, this.#replace.bind(this));
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   register(command: RegisterCommand): CommandResult {
-    const { registration, validateDependencies, updatesRevision, leaseId } = command;
+    const { registration, updatesRevision } = command;
     const { name, id, metadata } = registration;
     const holder = this.#catalog.find(name, id);
     const preview = yieldsToCommand(holder?.registration, command, this.#host.has) ? holder : undefined;
     const before = preview ? undefined : holder;
     if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
-    // Without the capability `yieldingPreviews`, a preview that loses its id is replaced, but passes on no drain and no results of checks.
+    // Without the capability `yieldingPreviews`, a preview that loses its id is replaced, but passes nothing on.
     const earlier = displacesPreview(before?.registration.metadata.environment, metadata.environment)
       ? undefined
       : before;
-    if (earlier && leaseId !== undefined && leaseId < earlier.leaseId) return leaseMismatch(earlier);
-    const refusal =
-      (before ? null : this.#refusalOfUnlistedId(command)) ?? refusalOfEnvironment(command, this.#catalog);
+    const refusal = this.#findRefusal(command, before, earlier);
     if (refusal) return refusal;
-    if (validateDependencies) {
-      const copies = this.#host.has.copiedDependencies ? [...this.#host.copies.all()] : [];
-      const isListed = (service: string) =>
-        this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
-      const missing = (metadata.dependencies ?? []).filter(
-        (dependency) => dependency !== name && !isListed(dependency),
-      );
-      if (missing.length > 0) return missingDependencies(missing);
-    }
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
     if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
     if (preview) this.#host.removePreview(preview);
     else if (!before && this.#hasRemainsOfPreview(registration)) this.#tombstones.clear(name, id);
+    return this.#beginLease(command, before, earlier);
+  }
+
+  /** The parameters are those of `#beginLease`. */
+  #findRefusal(command: RegisterCommand, before?: Instance, earlier?: Instance): CommandResult | null {
+    const { registration, validateDependencies, leaseId } = command;
+    if (earlier && leaseId !== undefined && leaseId < earlier.leaseId) return leaseMismatch(earlier);
+    const refusal =
+      (before ? null : this.#refusalOfUnlistedId(command)) ?? refusalOfEnvironment(command, this.#catalog);
+    return refusal ?? (validateDependencies ? this.#refuseMissingDependencies(registration) : null);
+  }
+
+  #refuseMissingDependencies({ name, metadata }: Registration): CommandResult | null {
+    const copies = this.#host.has.copiedDependencies ? [...this.#host.copies.all()] : [];
+    const isListed = (service: string) =>
+      this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
+    const missing = (metadata.dependencies ?? []).filter((dependency) => dependency !== name && !isListed(dependency));
+    return missing.length > 0 ? missingDependencies(missing) : null;
+  }
+
+  /**
+   * Lists a registration with a new lease.
+   * @param before the listed instance that it replaces
+   * @param earlier the same instance, if it passes on its drain, the results of its checks and its time of registration
+   */
+  #beginLease({ registration, leaseId }: RegisterCommand, before?: Instance, earlier?: Instance): CommandResult {
+    const { name, id } = registration;
     const maintenance = this.drains.takeFor(registration, earlier, leaseId);
     if (before) this.#catalog.remove(before);
     else this.#host.sources.displaceCopy(name, id);
@@ -276,7 +292,15 @@ export class LocalInstances {
     return { type: 'check-set' };
   }
 
-  reportCheck(report: CheckReport): void {
+  *reportChecks({ reports }: ReportChecksCommand): Sliced<CommandResult> {
+    for (const report of reports) {
+      this.#reportCheck(report);
+      yield;
+    }
+    return { type: 'done' };
+  }
+
+  #reportCheck(report: CheckReport): void {
     const { leaseId, position, revision, removes } = report;
     const instance = this.#catalog.headerOfLease(leaseId);
     if (instance?.checks?.[position]?.revision !== revision) return;

@@ -26,6 +26,9 @@ import { heldBy, type Now, shortfallFor } from './turns.ts';
 
 type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance'>;
 
+/** The services that the caller may change, each with the environments to which the caller is limited. */
+type Limits = ReadonlyMap<string, readonly string[] | undefined>;
+
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, via?: Via) => CommandResult;
 
@@ -124,47 +127,60 @@ export class Drains {
   }
 
   /** This does not pause, so that no reader sees a node of which only a part drains. */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
-    const { draining, holder, reason, note, restart, run } = command;
-    const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
-    const mayChange = (registration: Registration): boolean =>
-      limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
-    // A preview that the caller may not change stays as it is, and the result does not name it.
-    const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance').filter(
-      (each) => !yieldsToNode(each, this.#position.has) || mayChange(each),
-    );
+    const limits: Limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
+    const instances = this.#findInstancesOfNode(command, limits);
     if (instances.length === 0) return notListed;
     // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
     if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
-    const idsByService = new Map<string, string[]>();
-    for (const registration of instances) {
-      const { name, id } = registration;
-      const environments = limits.get(name);
-      const crossing = environments && crossingOf(environments, registration);
-      if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
-      idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
-    }
-    for (const registration of instances) {
-      const { name, id } = registration;
-      const held = this.#catalog.find(name, id)?.maintenance?.nodeRun;
-      if (held && isRival(held, command, this.#position))
-        return refusalFor(heldBy(held, registration, this.#instancesOf(name), this.#position));
-    }
+    const refusal = refuseCrossing(instances, limits) ?? this.#refuseRivalRun(command, instances);
+    if (refusal) return refusal;
+    if (!begins(command)) return this.#writeNode(command, instances, new Map());
+
+    const idsByService = groupIds(instances);
     const shortfalls = new Map<string, Shortfall | null>();
-    for (const [name, ids] of begins(command) ? idsByService : []) {
+    for (const [name, ids] of idsByService) {
       // The node's own instance serves no requests, so it needs no spare.
       if (standsForNodes(name)) continue;
       const shortfall = this.#shortfall(command, name, ids);
       if (shortfall && !command.force) return refusalFor(shortfall);
       shortfalls.set(name, shortfall);
     }
-    const departed = begins(command) ? this.#shortfallOfDeparted(command, idsByService) : null;
+    const departed = this.#shortfallOfDeparted(command, idsByService);
     if (departed && !command.force) return refusalFor(departed);
+    return this.#writeNode(command, instances, shortfalls);
+  }
+
+  /** A preview that the caller may not change stays as it is, and the result does not name it. */
+  #findInstancesOfNode({ node, holder }: SetNodeMaintenanceCommand, limits: Limits): Registration[] {
+    const mayChange = (registration: Registration): boolean =>
+      limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
+    return instancesOfNode(this.#catalog, node, holder === 'maintenance').filter(
+      (each) => !yieldsToNode(each, this.#position.has) || mayChange(each),
+    );
+  }
+
+  #refuseRivalRun(command: SetNodeMaintenanceCommand, instances: readonly Registration[]): CommandRefusal | null {
+    for (const registration of instances) {
+      const { name, id } = registration;
+      const held = this.#catalog.find(name, id)?.maintenance?.nodeRun;
+      if (held && isRival(held, command, this.#position))
+        return refusalFor(heldBy(held, registration, this.#instancesOf(name), this.#position));
+    }
+    return null;
+  }
+
+  /** @param forced the shortfall of each service that the command overrides with `force` */
+  #writeNode(
+    command: SetNodeMaintenanceCommand,
+    instances: readonly Registration[],
+    forced: ReadonlyMap<string, Shortfall | null>,
+  ): CommandResult {
+    const { draining, holder, reason, note, restart, run } = command;
     let revision = 0;
     for (const { name, id } of instances) {
       const update = { type: 'set-maintenance', name, id, draining, holder, reason, note, restart, run } as const;
-      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), 'node');
+      const result = this.#write(update, reasonFor(command, forced.get(name) ?? null), 'node');
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }
     return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };
@@ -201,6 +217,21 @@ export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgen
     .flatMap((leaseId) => catalog.byLease(leaseId)?.registration ?? [])
     .filter((each) => isPartOfNode(each) && !(isOfAgent && each.compat?.consul.external))
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
+}
+
+function groupIds(instances: readonly Registration[]): Map<string, string[]> {
+  const idsByService = new Map<string, string[]>();
+  for (const { name, id } of instances) idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
+  return idsByService;
+}
+
+function refuseCrossing(instances: readonly Registration[], limits: Limits): CommandRefusal | null {
+  for (const registration of instances) {
+    const environments = limits.get(registration.name);
+    const crossing = environments && crossingOf(environments, registration);
+    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+  }
+  return null;
 }
 
 function coversInstance(environments: readonly string[] | undefined, registration: Registration): boolean {

@@ -197,27 +197,39 @@ export class SourceTable {
     return new SourceInstances(name, this.#host, distance === undefined ? catalog : copies.create(name));
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-  *#opening({ name, kind, origin, holder, holderId, times, distance }: OpenSourceCommand): Sliced<SourceResult> {
+  *#opening(command: OpenSourceCommand): Sliced<SourceResult> {
+    const { name, distance } = command;
+    const before = this.#rows.get(name);
+    if (!before && this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
+    const obstacle = before && (yield* this.#preparingTakeover(before, command));
+    if (obstacle) return obstacle;
+    const { row, leaseId } = this.#storeOpened(command, before);
+    if (distance !== undefined) {
+      const needsMove = ({ registration }: InstanceHeader): boolean => registration.distance !== distance;
+      if (!(yield* sweeping(row, row.instances.all(), needsMove, (copy) => row.instances.move(copy, distance))))
+        return unfinished;
+    }
+    return { type: 'source-opened', leaseId, source: this.#recordOf(row) };
+  }
+
+  /** @returns the result of the command if its sender cannot take over the existing source now, and otherwise `null` */
+  *#preparingTakeover(row: Row, command: OpenSourceCommand): Sliced<SourceResult | null> {
+    const isOther = hasOtherOrigin(row.source, command);
+    if ((isOther || changesRemote(row.source, command)) && row.instances.size > 0)
+      return { type: 'source-refused', cause: isOther ? 'other-origin' : 'other-remote', source: this.#recordOf(row) };
+    const rival = activeHolder(row.source, this.#host.counters.leaseMs);
+    if (rival && rival.id !== command.holderId) return { type: 'source-opened', source: this.#recordOf(row) };
+    if (!this.#isPartlyDistrusted(row)) return null;
+    // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
+    const reason = writeReason({ kind: 'source-not-renewed', source: command.name });
+    return (yield* this.#distrusting(row, reason)) ? null : unfinished;
+  }
+
+  /** Stores the source with its new holder, and returns the lease id of that holder. */
+  #storeOpened(command: OpenSourceCommand, before: Row | undefined): { readonly row: Row; readonly leaseId: number } {
+    const { name, kind, origin, holder, holderId, times, distance } = command;
     const { counters } = this.#host;
     const { leaseMs, entryIndex } = counters;
-    const before = this.#rows.get(name);
-    const isOther = before?.source.kind !== kind || before.source.origin !== origin;
-    const changesRemote = (before?.source.distance === undefined) !== (distance === undefined);
-    if (before) {
-      if ((isOther || changesRemote) && before.instances.size > 0) {
-        const cause = isOther ? 'other-origin' : 'other-remote';
-        return { type: 'source-refused', cause, source: this.#recordOf(before) };
-      }
-      const rival = activeHolder(before.source, leaseMs);
-      if (rival && rival.id !== holderId) return { type: 'source-opened', source: this.#recordOf(before) };
-      // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
-      if (
-        this.#isPartlyDistrusted(before) &&
-        !(yield* this.#distrusting(before, writeReason({ kind: 'source-not-renewed', source: name })))
-      )
-        return unfinished;
-    } else if (this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
     const expiryId = before?.source.expiryId ?? counters.nextLeaseId++;
     const leaseId = counters.nextLeaseId++;
     const source: StoredSource = {
@@ -236,16 +248,11 @@ export class SourceTable {
     };
     const row = {
       // The position of one origin means nothing in another.
-      source: before && !isOther ? withProgress(source, before.source) : source,
-      instances: before && !changesRemote ? before.instances : this.#noInstances(source),
+      source: before && !hasOtherOrigin(before.source, command) ? withProgress(source, before.source) : source,
+      instances: before && !changesRemote(before.source, command) ? before.instances : this.#noInstances(source),
     };
     this.#rows.set(name, row);
-    if (distance !== undefined) {
-      const needsMove = ({ registration }: InstanceHeader): boolean => registration.distance !== distance;
-      if (!(yield* sweeping(row, row.instances.all(), needsMove, (copy) => row.instances.move(copy, distance))))
-        return unfinished;
-    }
-    return { type: 'source-opened', leaseId, source: this.#recordOf(row) };
+    return { row, leaseId };
   }
 
   *#changing(command: ChangeSourceCommand): Sliced<SourceResult> {
@@ -359,6 +366,15 @@ export class SourceTable {
   #recordOf({ source, instances }: Row): SourceRecord {
     return recordOfSource(source, instances.size, this.#host.counters.leaseMs);
   }
+}
+
+function hasOtherOrigin(source: StoredSource, { kind, origin }: OpenSourceCommand): boolean {
+  return source.kind !== kind || source.origin !== origin;
+}
+
+/** Whether the command makes a local source remote, or a remote source local. */
+function changesRemote(source: StoredSource, { distance }: OpenSourceCommand): boolean {
+  return (source.distance === undefined) !== (distance === undefined);
 }
 
 /**
