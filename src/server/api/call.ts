@@ -1,20 +1,25 @@
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
-import { environmentsOf } from '../../shared/model/access/write-rights.ts';
-import type { Consistency, LongPoll, ServedOptions } from '../../shared/model/service.ts';
+import type { ServedOptions, Source } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { isWriteRight } from './access/access.ts';
-import { nodeLimitFor, parseIdempotencyKey, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
+import type { PendingEntry } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
-import { actorOf } from './access/identity.ts';
-import { visibilityOf } from './access/token-visibility.ts';
+import type { Identity } from './access/identity.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
-import type { Ticket } from './admission/budget.ts';
+import type { CallLane } from './admission/budget.ts';
 import type { ApiLimits } from './api-options.ts';
-import type { Arrival } from './authorized-call.ts';
-import { BudgetedCall } from './budgeted-call.ts';
+import { type Arrival, CallAuthorization } from './call-authorization.ts';
+import { CallMemory, type CallState } from './call-memory.ts';
+import {
+  buildKeyWriteOptions,
+  buildPlainOptions,
+  buildReadOptions,
+  buildWriteOptions,
+  type Freshness,
+} from './call-options.ts';
 import { asRegistryError } from './error-table.ts';
-import { type Operation, operations } from './operations.ts';
+import type { Operation } from './operations.ts';
 import type { Pipeline } from './pipeline.ts';
 import { stopping } from './stopping.ts';
 
@@ -23,12 +28,6 @@ import { stopping } from './stopping.ts';
  * their turn, because parsing 1 MiB can take 50 ms.
  */
 const shortBytes = 4 * 1024;
-
-/** How current the result of a read must be, and whether the read is a long poll. */
-export interface Freshness {
-  readonly consistency?: Consistency | undefined;
-  readonly longPoll?: LongPoll | undefined;
-}
 
 /**
  * One request or stream, in any protocol. The protocol calls these methods in order:
@@ -39,21 +38,40 @@ export interface Freshness {
  * 3. `close`, when the response is sent or the client has disconnected. This records the metrics. The place in the
  * budget is freed when the work has ended, too.
  *
- * This class schedules and runs the work. `AuthorizedCall` has the rights and the audit, and `BudgetedCall` has the memory.
- * They are base classes and not separate objects, so that a request allocates only one object for all three.
+ * This class schedules and runs the work. Its `CallAuthorization` has the rights and the audit, and its `CallMemory` has
+ * the place in the budget. An operation sees only the authorization.
  */
-export class Call extends BudgetedCall {
+export class Call implements CallState {
+  /** With this field and `check`, a call can be passed to the scheduler as a `Requester`. */
+  readonly client: string;
+  readonly #pipeline: Pipeline;
+  readonly #caller: CallAuthorization;
+  readonly #memory: CallMemory;
   readonly #leaveConnection: () => void;
   #end: AbortController | null = null;
   #bodyBytes = 0;
+  #isWorking = false;
+  #isClosed = false;
 
   constructor(pipeline: Pipeline, arrival: Arrival) {
-    super(pipeline, arrival);
+    this.client = arrival.client;
+    this.#pipeline = pipeline;
+    this.#caller = new CallAuthorization(pipeline, arrival);
+    this.#memory = new CallMemory(pipeline.budget, arrival, this);
     this.#leaveConnection = pipeline.connections.begin(arrival.socket);
   }
 
-  get limits(): ApiLimits {
-    return this.pipeline.services.limits;
+  /**
+   * @param target the input or the parameters of the request's path, if they can name an instance
+   * @throws RegistryError if the caller lacks the right, or the budget has no room
+   */
+  admit(operation: Operation, lane: CallLane = operation.lane, target?: unknown): void {
+    this.#caller.authorize(operation, target);
+    if (this.#memory.lane === lane) return;
+    this.#memory.enter(lane);
+    // A heartbeat may exceed the budget, but not while its token is being verified: nothing would limit how many such
+    // calls wait.
+    if (this.#caller.identifying && this.#memory.overLimit) throw this.#memory.overLimit;
   }
 
   /**
@@ -61,13 +79,13 @@ export class Call extends BudgetedCall {
    * @param bodyBytes the size of the body that the work has to decode
    */
   begin(work: () => unknown, fail: (thrown: unknown) => void, bodyBytes = 0): void {
-    const lane = this.ticket?.lane ?? 'request';
-    this.isWorking = true;
+    const lane = this.#memory.lane ?? 'request';
+    this.#isWorking = true;
     this.#bodyBytes = bodyBytes;
-    if (this.identifying) {
-      this.setWaitingBytes(bodyBytes);
-      void this.identifying
-        .finally(() => this.setWaitingBytes(0))
+    if (this.#caller.identifying) {
+      this.#memory.setWaitingBytes(bodyBytes);
+      void this.#caller.identifying
+        .finally(() => this.#memory.setWaitingBytes(0))
         .then(
           () => this.begin(work, fail, bodyBytes),
           (thrown) => this.#work(() => Promise.reject(thrown), fail),
@@ -78,11 +96,11 @@ export class Call extends BudgetedCall {
       this.#work(work, fail);
       return;
     }
-    this.setWaitingBytes(bodyBytes);
+    this.#memory.setWaitingBytes(bodyBytes);
     const resume = () => {
-      this.setWaitingBytes(0);
+      this.#memory.setWaitingBytes(0);
       // A short write runs even if its client has disconnected, because a process can send its deregistration and exit.
-      const isWanted = !this.isClosed || (isWriteRight(this.operation?.right) && bodyBytes <= shortBytes);
+      const isWanted = !this.#isClosed || (isWriteRight(this.#caller.operation?.right) && bodyBytes <= shortBytes);
       if (!isWanted && lane === 'heartbeat') processScheduler.backlog.dropped();
       this.#work(isWanted ? work : () => {}, fail);
     };
@@ -103,7 +121,7 @@ export class Call extends BudgetedCall {
     result.then(
       () => this.#worked(),
       (thrown: unknown) => {
-        this.entry?.endEarly(asRegistryError(thrown).code);
+        this.#caller.entry?.endEarly(asRegistryError(thrown).code);
         this.#worked();
         fail(thrown);
       },
@@ -111,8 +129,8 @@ export class Call extends BudgetedCall {
   }
 
   #worked(): void {
-    this.isWorking = false;
-    if (this.isClosed) this.#release();
+    this.#isWorking = false;
+    if (this.#isClosed) this.#release();
   }
 
   /**
@@ -122,84 +140,66 @@ export class Call extends BudgetedCall {
   run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const lane = freshness?.longPoll ? 'watch' : operation.lane;
     // A long poll frees the memory that an earlier read of this call reserved, so that other responses need not wait.
-    if (lane === 'watch') this.releaseResponse();
-    if (operation !== this.operation || lane !== this.ticket?.lane) this.admit(operation, lane, input);
-    if (this.identifying) return this.identifying.then(() => this.run(operation, input, freshness));
-    const { tokens } = this.pipeline.services;
+    if (lane === 'watch') this.#memory.releaseResponse();
+    if (operation !== this.#caller.operation || lane !== this.#memory.lane) this.admit(operation, lane, input);
+    if (this.#caller.identifying) return this.#caller.identifying.then(() => this.run(operation, input, freshness));
+    const { tokens } = this.#pipeline.services;
     // A member that was disconnected may not know that a token was deleted, so it catches up first. Calls that work
     // without a leader use the tokens that the member knows.
     const needsLeader = (lane === 'request' || lane === 'watch') && freshness?.consistency !== 'stale';
-    if (this.identity.hash === undefined || !needsLeader || !tokens || tokens.isUpToDate) {
+    if (this.#caller.identity.hash === undefined || !needsLeader || !tokens || tokens.isUpToDate) {
       return this.#run(operation, input, freshness);
     }
     return tokens.catchUp().then(() => this.#run(operation, input, freshness));
   }
 
   #run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
-    const { services } = this.pipeline;
+    const { services } = this.#pipeline;
+    const caller = this.#caller;
     // The token may have expired or been deleted since the headers arrived, so it is checked again.
-    const end = this.endOfToken(operation.onlyRenews?.(input) ?? false, input);
+    const end = caller.endOfToken(operation.onlyRenews?.(input) ?? false, input);
     if (end) throw end;
-    if (operation.right !== 'write') {
-      const keptBytes = this.#bodyBytes + (operation.workBytes?.(input) ?? 0);
-      if (keptBytes > 0) this.ticket?.keep(keptBytes);
-      const options = this.#options(operation, freshness);
-      if (this.entry) return this.entry.run(input, () => operation.run(services, input, options, this));
-      const result = operation.run(services, input, options, this);
-      return freshness?.longPoll ? this.unlessTokenEnded(result) : result;
-    }
-    const refusal = this.refusalToChange(input);
-    if (refusal) throw refusal;
-    this.ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
-    const options = this.#options(operation, undefined, nameIn(input));
-    if (this.entry) return this.entry.run(input, () => operation.run(services, input, options, this));
-    return operation.run(services, input, options, this);
+    const options =
+      operation.right === 'write'
+        ? this.#prepareWrite(operation, input)
+        : this.#prepareOther(operation, input, freshness);
+    if (caller.entry) return this.#runAudited(caller.entry, operation, input, options);
+    const result = operation.run(services, input, options, caller);
+    return options.longPoll ? caller.unlessTokenEnded(result) : result;
   }
 
-  /**
-   * Builds the options for the registry in one literal. Spreading an object and adding fields would take a tenth of the
-   * time of a lookup.
-   */
-  #options({ right, lane }: Operation, freshness?: Freshness, service?: string): ServedOptions {
-    const { requestId, arrivedMs, deadlineMs } = this.arrival;
-    const longPoll = freshness?.longPoll;
-    const isRead = right === 'read';
-    const { passTokenOn } = this.pipeline.services;
-    return {
-      requestId,
-      client: this.client,
-      arrivedMs,
-      // An expired deadline is passed on as 1 ms, because only the registry knows whether the request had an effect.
-      timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
-      idempotencyKey: isWriteRight(right) ? parseIdempotencyKey(this.arrival) : undefined,
-      actor: isWriteRight(right) ? actorOf(this.identity, this.client) : undefined,
-      sender:
-        lane === 'heartbeat' || this.operation === operations.reportCalls
-          ? senderOf(this.arrival, this.client)
-          : undefined,
-      // A gateway passes on the source of heartbeats too, so that the members can tell their senders apart.
-      source: right === 'write' && (lane !== 'heartbeat' || passTokenOn) ? this.source : undefined,
-      environments: right === 'write' ? environmentsOf(this.identity, service) : undefined,
-      onNode: isWriteRight(right) ? nodeLimitFor(this.identity, this.arrival) : undefined,
-      visibility: isRead ? visibilityOf(this.identity) : undefined,
-      authToken: passTokenOn ? tokenToPassOn(this.arrival) : undefined,
-      visibilityRevision: this.identity.visibilityRevision,
-      overLimit: this.ticket?.overLimit,
-      consistency: freshness?.consistency,
-      longPoll: longPoll && { after: longPoll.after, waitMs: longPoll.waitMs, signal: this.signal },
-      signal: lane === 'watch' ? this.signal : undefined,
-      isGone: isRead ? () => this.isClosed : undefined,
-      keep: isRead ? (bytes) => (this.ticket as Ticket).keep(bytes) : undefined,
-      reserve: isRead || right === 'write-keys' ? (bytes) => this.reserve(bytes) : undefined,
-    };
+  /** This is a separate method, so that a call without an audit allocates no closure. */
+  #runAudited<In, Out>(
+    entry: PendingEntry,
+    operation: Operation<In, Out>,
+    input: In,
+    options: ServedOptions,
+  ): Promise<Out> {
+    return entry.run(input, () => operation.run(this.#pipeline.services, input, options, this.#caller));
+  }
+
+  /** Checks that the caller may change what the input names, and counts the memory of the input. */
+  #prepareWrite<In>(operation: Operation<In>, input: In): ServedOptions {
+    const refusal = this.#caller.refusalToChange(input);
+    if (refusal) throw refusal;
+    this.#memory.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
+    return buildWriteOptions(operation, this.#caller, this.#memory, nameIn(input));
+  }
+
+  #prepareOther<In>(operation: Operation<In>, input: In, freshness: Freshness | undefined): ServedOptions {
+    const keptBytes = this.#bodyBytes + (operation.workBytes?.(input) ?? 0);
+    if (keptBytes > 0) this.#memory.keep(keptBytes);
+    if (operation.right === 'read') return buildReadOptions(operation, this.#caller, this.#memory, this, freshness);
+    if (operation.right === 'write-keys') return buildKeyWriteOptions(operation, this.#caller, this.#memory);
+    return buildPlainOptions(this.#caller);
   }
 
   /** This signal is aborted when the call is closed, its token expires or is deleted, or the server begins to stop. */
   get signal(): AbortSignal {
     if (!this.#end) {
       this.#end = new AbortController();
-      if (this.isClosed || this.pipeline.isClosing) this.#end.abort();
-      else this.pipeline.waiting.add(this.#end, this.canEnd ? () => this.endOfToken() : null);
+      if (this.#isClosed || this.#pipeline.isClosing) this.#end.abort();
+      else this.#pipeline.waiting.add(this.#end, this.#caller.canEnd ? () => this.#caller.endOfToken() : null);
     }
     return this.#end.signal;
   }
@@ -210,41 +210,43 @@ export class Call extends BudgetedCall {
   }
 
   /**
-   * Throws if the call is closed. Long work calls this between slices, so that it stops when nobody needs the result.
-   * @throws RegistryError `service_unavailable`
+   * Returns a function that throws `service_unavailable` if the call is closed. Long work calls it between slices, so
+   * that it stops when nobody needs the result. Most calls never ask for the function, and do not allocate it.
    */
-  readonly check = (): void => {
-    if (this.isClosed) throw new RegistryError('service_unavailable', 'The client is gone.');
-  };
+  get check(): () => void {
+    return () => {
+      if (this.#isClosed) throw new RegistryError('service_unavailable', 'The client is gone.');
+    };
+  }
 
   /** Converts anything thrown into the error that the client gets. Logs the details of an unexpected error. */
   explain(thrown: unknown): RegistryError {
     const error = asRegistryError(thrown);
     // An admin request can fail before its operation runs, for example because its body is too long.
-    this.failEntry(error.code);
+    this.#caller.failEntry(error.code);
     if (error.code === 'internal_error') {
       const facts = { requestId: this.arrival.requestId, err: thrown };
-      this.pipeline.services.logger.error(facts, 'a request failed with an unexpected error');
+      this.#pipeline.services.logger.error(facts, 'a request failed with an unexpected error');
     }
     return error;
   }
 
   /** @param outcome what the metrics and the log record; omit it if another call takes over the request */
   close(outcome?: { readonly endpoint: string; readonly method: string; readonly status: number }): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
-    const { services, connections, waiting, protocol } = this.pipeline;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const { services, connections, waiting, protocol } = this.#pipeline;
     this.#leaveConnection();
-    this.setWaitingBytes(0);
+    this.#memory.setWaitingBytes(0);
     if (this.#end) waiting.delete(this.#end);
     this.#end?.abort();
     // Work that is still running keeps its place in the budget. Otherwise clients could start unlimited work by
     // disconnecting.
-    if (!this.isWorking) this.#release();
+    if (!this.#isWorking) this.#release();
     if (!outcome) return;
     const { endpoint, method, status } = outcome;
     const { socket, requestId, arrivedMs } = this.arrival;
-    if (services.passTokenOn && this.ticket?.lane === 'heartbeat' && status < 400) connections.hasHeartbeats(socket);
+    if (services.passTokenOn && this.#memory.lane === 'heartbeat' && status < 400) connections.hasHeartbeats(socket);
     const durationMs = arrivedMs === undefined ? 0 : performance.now() - arrivedMs;
     services.metrics?.served(protocol, endpoint, method, status, durationMs / 1_000);
     if (!services.logger.isLevelEnabled('debug')) return;
@@ -253,8 +255,53 @@ export class Call extends BudgetedCall {
 
   #release(): void {
     // The client can disconnect before its admin operation runs.
-    this.failEntry('service_unavailable');
-    this.releaseResponse();
-    this.ticket?.close();
+    this.#caller.failEntry('service_unavailable');
+    this.#memory.release();
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get isOver(): boolean {
+    return this.#isClosed && !this.#isWorking;
+  }
+
+  get limits(): ApiLimits {
+    return this.#pipeline.services.limits;
+  }
+
+  // The protocols reach the authorization and the memory only through the following members, which those classes explain.
+
+  get arrival(): Arrival {
+    return this.#caller.arrival;
+  }
+
+  get identity(): Identity {
+    return this.#caller.identity;
+  }
+
+  get source(): Source {
+    return this.#caller.source;
+  }
+
+  presentToken(token: string): void {
+    this.#caller.presentToken(token);
+  }
+
+  requireValidToken(): void {
+    this.#caller.requireValidToken();
+  }
+
+  get overLimit(): RegistryError | undefined {
+    return this.#memory.overLimit;
+  }
+
+  setWaitingBytes(bytes: number): void {
+    this.#memory.setWaitingBytes(bytes);
+  }
+
+  setWaitingResponse(bytes: number | null, isStream?: boolean): void {
+    this.#memory.setWaitingResponse(bytes, isStream);
   }
 }

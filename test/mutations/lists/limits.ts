@@ -212,8 +212,8 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A response whose client went away while it waited takes memory for ever',
-    file: 'src/server/api/budgeted-call.ts',
-    search: '      if (this.isClosed && !this.isWorking) end();\n',
+    file: 'src/server/api/call-memory.ts',
+    search: '      if (this.#call.isOver) end();\n',
     replacement: '',
     caughtBy: [{ test: 'test/server/api/admission/places.gate.test.ts', named: 'waited longer than its call' }],
   },
@@ -351,9 +351,9 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The APIs do not pass on when a write arrived',
-    file: 'src/server/api/call.ts',
-    search: '      client: this.client,\n      arrivedMs,\n',
-    replacement: '      client: this.client,\n',
+    file: 'src/server/api/call-options.ts',
+    search: '    client,\n    arrivedMs,\n',
+    replacement: '    client,\n',
     caughtBy: [
       { test: 'test/server/api/admission/request-turns.gate.test.ts', named: 'keeps the time of its arrival' },
     ],
@@ -362,7 +362,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A call whose client is gone gives back its place while its work continues',
     file: 'src/server/api/call.ts',
-    search: 'if (!this.isWorking) this.#release();',
+    search: 'if (!this.#isWorking) this.#release();',
     replacement: 'this.#release();',
     caughtBy: [
       { test: 'test/server/api/admission/places.gate.test.ts', named: 'whose deadline has passed keeps its place' },

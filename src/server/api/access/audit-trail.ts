@@ -3,7 +3,7 @@ import { LogLimit } from '../../../shared/base/runtime/log-limit.ts';
 import { type AuditNote, folderDeletion } from '../../../shared/replicated/access/audit.ts';
 import type { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
-import type { AuthorizedCall } from '../authorized-call.ts';
+import type { CallAuthorization } from '../call-authorization.ts';
 import { asRegistryError } from '../error-table.ts';
 import { tokenOf } from './credentials.ts';
 
@@ -68,7 +68,7 @@ export function auditResultOf(error: RegistryError['code'] | undefined): AuditNo
   return error === 'unauthorized' || error === 'forbidden' ? 'refused' : 'failed';
 }
 
-type AuditedCall = Pick<AuthorizedCall, 'arrival' | 'identity' | 'source'>;
+type AuditedCall = Pick<CallAuthorization, 'arrival' | 'identity' | 'source'>;
 
 /** Returns who calls. A closed connection has no address, so call this function before the work begins. */
 export function callerOf({ arrival, identity, source }: AuditedCall): AuditFacts {

@@ -6,7 +6,7 @@ import { hostedParameter } from '../../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
 import type { CompatOptions } from '../api-options.ts';
-import type { Freshness } from '../call.ts';
+import type { Freshness } from '../call-options.ts';
 import { statusOf } from '../error-table.ts';
 import { queryOf } from '../http/requests.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';

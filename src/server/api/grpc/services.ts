@@ -43,7 +43,7 @@ import { parseName } from '../../../shared/model/validation/instance-requests.ts
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
-import type { Freshness } from '../call.ts';
+import type { Freshness } from '../call-options.ts';
 import { checkBatchLength } from '../heartbeats.ts';
 import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';

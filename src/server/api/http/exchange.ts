@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Arrival } from '../authorized-call.ts';
 import { Call } from '../call.ts';
+import type { Arrival } from '../call-authorization.ts';
 import type { Pipeline } from '../pipeline.ts';
 import { requestIdHeader } from '../request-id.ts';
 import type { RestReply } from './route.ts';

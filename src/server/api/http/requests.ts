@@ -3,7 +3,7 @@ import { maxPlainHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { optional, parseConsistency, parseLongPoll } from '../../../shared/model/queries/queries.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { leaseId } from '../../../shared/replicated/validation/registration-schemas.ts';
-import type { Freshness } from '../call.ts';
+import type { Freshness } from '../call-options.ts';
 import type { RestRequest } from './route.ts';
 
 /** Returns the query parameters. Each value is a string, or an array if the parameter was repeated. */

@@ -17,7 +17,7 @@ import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
-import type { Freshness } from '../call.ts';
+import type { Freshness } from '../call-options.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
 import { jsonWith, parseFields } from '../http/fields.ts';

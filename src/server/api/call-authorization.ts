@@ -27,37 +27,49 @@ export interface Arrival extends Caller {
 }
 
 /** The part of a `Call` that identifies the caller, checks its rights, and records rejections and the audit. */
-export abstract class AuthorizedCall implements Permissions {
-  /** Only `presentToken` replaces the arrival. */
-  arrival: Arrival;
-  /**
-   * A copy of `arrival.client`. With this field and `check`, a call can be passed to the scheduler as a `Requester`.
-   */
-  readonly client: string;
-  protected readonly pipeline: Pipeline;
-  protected operation: Operation | null = null;
+export class CallAuthorization implements Permissions {
+  readonly #pipeline: Pipeline;
+  #arrival: Arrival;
+  #operation: Operation | null = null;
   /** Who calls. The identity is set before its rights are checked, so that a rejection can name it. */
   #identity: Identity;
+  #entry: PendingEntry | undefined;
+  #identifying: Promise<void> | null = null;
+  #isRejected = false;
+
+  constructor(pipeline: Pipeline, arrival: Arrival) {
+    this.#pipeline = pipeline;
+    this.#arrival = arrival;
+    this.#identity = pipeline.services.access.anonymous;
+  }
+
+  /** Only `presentToken` replaces the arrival. */
+  get arrival(): Arrival {
+    return this.#arrival;
+  }
+
+  /** The operation that `authorize` has accepted last, or is still checking. */
+  get operation(): Operation | null {
+    return this.#operation;
+  }
+
   /** Only a call of an audited operation has an entry in the audit. */
-  protected entry: PendingEntry | undefined;
+  get entry(): PendingEntry | undefined {
+    return this.#entry;
+  }
+
   /**
    * This promise is pending while the caller's token is being verified. If the caller lacks the right, the rejected
    * promise stays here, so that the call cannot run.
    */
-  protected identifying: Promise<void> | null = null;
-  #isRejected = false;
-
-  constructor(pipeline: Pipeline, arrival: Arrival) {
-    this.pipeline = pipeline;
-    this.arrival = arrival;
-    this.client = arrival.client;
-    this.#identity = pipeline.services.access.anonymous;
+  get identifying(): Promise<void> | null {
+    return this.#identifying;
   }
 
   /** Uses a token from a message in place of the `Authorization` header, from the next operation on. */
   presentToken(token: string): void {
-    const { arrival } = this;
-    this.arrival = {
+    const arrival = this.#arrival;
+    this.#arrival = {
       ...arrival,
       header: (name) => (name === 'authorization' ? `Bearer ${token}` : arrival.header(name)),
     };
@@ -68,41 +80,41 @@ export abstract class AuthorizedCall implements Permissions {
    * check continues in `identifying`.
    * @throws RegistryError if the caller lacks the right
    */
-  protected authorize(operation: Operation, target: unknown): void {
-    const { services } = this.pipeline;
-    this.operation = operation;
-    this.entry = operation.audit && new PendingEntry(this.pipeline.trail, operation.audit, this);
+  authorize(operation: Operation, target: unknown): void {
+    const { services } = this.#pipeline;
+    this.#operation = operation;
+    this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
     try {
-      const identity = services.access.identify(operation.right, this.arrival);
+      const identity = services.access.identify(operation.right, this.#arrival);
       if (identity instanceof Promise) this.#awaitIdentity(operation, identity, target);
       else this.#identified(operation, identity);
     } catch (error) {
       // The operation is cleared, so that `run` does not treat it as admitted.
       const rejection = this.#rejected(error as RegistryError, target);
-      this.operation = null;
+      this.#operation = null;
       throw rejection;
     }
   }
 
   #awaitIdentity(operation: Operation, identity: Promise<Identity>, target: unknown): void {
-    this.identifying = identity
+    this.#identifying = identity
       .then((found) => this.#identified(operation, found))
       .catch((error: RegistryError) => Promise.reject(this.#rejected(error, target)));
     // The client can disconnect before `begin` awaits the promise. That must not cause an unhandled rejection.
-    this.identifying.catch(() => {});
+    this.#identifying.catch(() => {});
   }
 
   #identified({ right, lane, onlyRenews, forLimitedReaders }: Operation, identity: Identity): void {
-    const { services, connections } = this.pipeline;
+    const { services, connections } = this.#pipeline;
     this.#identity = identity;
-    services.access.authorize(right, identity, this.arrival, onlyRenews !== undefined, forLimitedReaders);
-    this.identifying = null;
+    services.access.authorize(right, identity, this.#arrival, onlyRenews !== undefined, forLimitedReaders);
+    this.#identifying = null;
     // A gateway learns only from the member's response whether the client may write.
-    if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
+    if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.#arrival.socket);
   }
 
   /** A long poll returns the current result when it is aborted. A caller whose token has ended must not get it. */
-  protected unlessTokenEnded<Out>(result: Eventually<Out>): Eventually<Out> {
+  unlessTokenEnded<Out>(result: Eventually<Out>): Eventually<Out> {
     if (!this.canEnd) return result;
     return andThen(result, (value) => {
       this.requireValidToken();
@@ -117,7 +129,7 @@ export abstract class AuthorizedCall implements Permissions {
 
   auditing(name: string): ReturnType<Permissions['auditing']> {
     const caller = callerOf(this);
-    return (target, error) => void this.pipeline.trail.add({ name, isRead: false }, { ...caller, target, error });
+    return (target, error) => void this.#pipeline.trail.add({ name, isRead: false }, { ...caller, target, error });
   }
 
   optionsFor(service: string, options: ServedOptions): ServedOptions {
@@ -129,48 +141,55 @@ export abstract class AuthorizedCall implements Permissions {
     return this.#identity;
   }
 
+  /** Whether this process is a gateway, which lets the members check the caller's token. */
+  get passesTokenOn(): boolean {
+    return this.#pipeline.services.passTokenOn === true;
+  }
+
   get source(): Source {
-    return this.pipeline.services.access.sourceOf(this.arrival, this.#identity);
+    return this.#pipeline.services.access.sourceOf(this.#arrival, this.#identity);
   }
 
   refusalToChange(target: unknown): RegistryError | null {
-    const refusal = this.pipeline.services.access.refusalToChange(this.#identity, target, this.operation?.subject);
+    const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target, this.#operation?.subject);
     return refusal && this.#rejected(refusal, target);
   }
 
   refusalTo(action: string): RegistryError {
-    return this.#rejected(this.pipeline.services.access.refusalTo(action, this.#identity, this.arrival));
+    return this.#rejected(this.#pipeline.services.access.refusalTo(action, this.#identity, this.#arrival));
   }
 
-  protected get canEnd(): boolean {
+  /** Whether the caller's token can expire or be deleted while the call runs. */
+  get canEnd(): boolean {
     return this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
   }
 
-  protected endOfToken(isRenewal = this.operation?.onlyRenews !== undefined, target?: unknown): RegistryError | null {
-    const end = this.pipeline.services.access.endOf(this.#identity, isRenewal);
+  /** Returns the error to send if the caller's token has expired or was deleted. */
+  endOfToken(isRenewal = this.#operation?.onlyRenews !== undefined, target?: unknown): RegistryError | null {
+    const end = this.#pipeline.services.access.endOf(this.#identity, isRenewal);
     return end && this.#rejected(end, target);
   }
 
   /** Counts and logs this call once, however many instances of its batch are refused. */
   #rejected(error: RegistryError, target?: unknown): RegistryError {
-    const { services, rejections } = this.pipeline;
-    if (this.operation) noteRefusedHeartbeat(services, this.operation, this.client, error, target);
+    const { services, rejections } = this.#pipeline;
+    if (this.#operation) noteRefusedHeartbeat(services, this.#operation, this.#arrival.client, error, target);
     // A client asks a newly discovered member for its identity before it sends its token. That rejection is expected,
     // so it is not counted.
-    const isIntroduction = this.operation === operations.status && error.details?.node !== undefined;
-    this.entry?.endEarly(asRegistryError(error).code);
+    const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;
+    this.#entry?.endEarly(asRegistryError(error).code);
     if (this.#isRejected || isIntroduction) return error;
     this.#isRejected = true;
-    rejections.add(error, this.arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);
-    if (this.operation?.lane === 'heartbeat' && error.code === 'unauthorized')
-      services.heartbeatRejected?.(this.client);
+    rejections.add(error, this.#arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);
+    if (this.#operation?.lane === 'heartbeat' && error.code === 'unauthorized')
+      services.heartbeatRejected?.(this.#arrival.client);
     return error;
   }
 
   /** Records an admin request that ends before its operation runs. The entry waits until the caller is known. */
-  protected failEntry(code: RegistryError['code']): void {
-    const entry = this.entry;
-    if (entry && this.identifying) void Promise.allSettled([this.identifying]).then(() => entry.endEarly(code));
+  failEntry(code: RegistryError['code']): void {
+    const entry = this.#entry;
+    if (entry && this.#identifying) void Promise.allSettled([this.#identifying]).then(() => entry.endEarly(code));
     else entry?.endEarly(code);
   }
 }
