@@ -16,7 +16,6 @@ import type { Lane, Requester, Scheduler } from '../../shared/base/runtime/sched
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { isExpectation } from '../../shared/model/causes/disturbances.ts';
 import type { Explanation, WhyQuery } from '../../shared/model/causes/explanation.ts';
-import type { RefusedHeartbeats } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import { GraphMaker } from '../../shared/model/dependency-graph.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
@@ -49,7 +48,6 @@ import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { Quotas } from '../log/quotas.ts';
-import { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import { ChosenRegions } from './regions/chosen-regions.ts';
 import { checkRegionExists, normalized, normalizedForCatalog, normalizedForEvents } from './regions/region-filters.ts';
@@ -62,9 +60,7 @@ import {
   memoryOfRecords,
 } from './response-memory.ts';
 import { SharedRead } from './shared-read.ts';
-import type { WatchHub } from './watch-hub.ts';
-import { Watching } from './watching.ts';
-import { XdsSubscribers } from './xds-subscribers.ts';
+import type { Watching } from './watching.ts';
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
@@ -76,8 +72,6 @@ const graphAgeMs = 10_000;
 export class LocalReads {
   readonly refusals = new RefusalRecord();
   readonly callReports = new CallReportStore((name, id) => this.#context.state.catalog.headerOf(name, id));
-  protected readonly listings: Listings;
-  readonly subscribers: XdsSubscribers;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
@@ -90,7 +84,7 @@ export class LocalReads {
   readonly #briefOverviews: SharedRead<Overview>;
   readonly #tasks: SharedRead<TaskIndex>;
 
-  constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
+  constructor(context: MemberContext, readiness: Readiness, watching: Watching, history: History, quotas: Quotas) {
     this.#context = context;
     this.#readiness = readiness;
     this.#scheduler = context.scheduler;
@@ -100,17 +94,15 @@ export class LocalReads {
     const overviews = (hasDetails: boolean) =>
       new SharedRead(
         context,
-        (state) => makingOverview(state.catalog, state.position, watches.history.recent, this.#records(), hasDetails),
+        (state) => makingOverview(state.catalog, state.position, history.recent, this.#records(), hasDetails),
         overviewAgeMs,
       );
     this.#overviews = overviews(true);
     this.#briefOverviews = overviews(false);
     const tasks = new TaskIndex(memoryBudget(context.settings.heapLimitBytes).taskIndex);
     this.#tasks = new SharedRead(context, (state) => tasks.updating(state.catalog, state.position.revision));
-    this.#watching = new Watching(context, readiness, watches);
-    this.listings = new Listings(context, readiness, this.#watching, quotas);
-    this.subscribers = new XdsSubscribers(context, readiness, watches, this.listings);
-    this.#history = watches.history;
+    this.#watching = watching;
+    this.#history = history;
   }
 
   /** Returns synchronously if the lookup accepts stale data, its memory is available, and it fits into one slice. */
@@ -292,15 +284,6 @@ export class LocalReads {
       ...answer,
       value: await explain(state, this.#history, this.#scheduler, requester, query, refusals, calls),
     };
-  }
-
-  noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {
-    const { state, facilities } = this.#context;
-    // Any caller can invent names, so only those of listed instances are kept. They are taken from the catalog, because
-    // a part of a URL keeps the whole URL in memory. Nothing is parsed, because an overloaded member refuses thousands.
-    const { name, id } = refusal;
-    const named = name === '' ? { name: '', id: '' } : state.catalog.headerOf(name, id)?.registration;
-    if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, facilities.clock.wallMs());
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {

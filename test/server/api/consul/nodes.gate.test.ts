@@ -156,7 +156,7 @@ test.each([
     await clock.advance(60_000);
   }
   // Both requests have read the holder of the name before either of them writes.
-  const { registerHosted } = registry.compat;
+  const registerHosted = registry.compat.registerHosted.bind(registry.compat);
   const writes = vi.spyOn(registry.compat, 'registerHosted').mockImplementation(async (...write) => {
     await vi.waitUntil(() => writes.mock.calls.length >= 2, 10_000);
     return registerHosted(...write);

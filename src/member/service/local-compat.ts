@@ -1,0 +1,146 @@
+import type { Eventually } from '../../shared/base/eventually.ts';
+import { asOutput } from '../../shared/model/checks/probe-results.ts';
+import type {
+  CompatService,
+  HostedRegistration,
+  Listing,
+  ListingScope,
+  ListingView,
+} from '../../shared/model/consul/compat-service.ts';
+import type { UnchangedInstance } from '../../shared/model/nodes/confirmations.ts';
+import type { ServedOptions } from '../../shared/model/service.ts';
+import { parseRegistration } from '../../shared/model/validation/instance-requests.ts';
+import type { Following, Subscriber } from '../../shared/model/xds/following.ts';
+import { type CheckUpdate, type Compat, keyOfNodeInstance } from '../../shared/replicated/consul/compat.ts';
+import type { Instance } from '../../shared/replicated/machine.ts';
+import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
+import type { Registration, RegistrationBody, RegistrationResult } from '../../shared/replicated/records.ts';
+import { maxTtlSeconds } from '../../shared/replicated/records.ts';
+import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
+import { sealed } from '../../shared/replicated/validation/validation.ts';
+import { withChecksOfLevel } from '../../state/registry/legacy/older-checks.ts';
+import { keptWithStored } from '../../state/registry/legacy/stored-production.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { WriteOptions } from '../context/members-service.ts';
+import type { ConfirmedResults } from './confirmed-results.ts';
+import { ListedNames } from './listed-names.ts';
+import type { Listings } from './listings.ts';
+import { nameWarnings } from './name-warnings.ts';
+import { explainRefusal, type InstanceCommands } from './writes/instance-commands.ts';
+import type { Registrations } from './writes/registrations.ts';
+import type { XdsSubscribers } from './xds-subscribers.ts';
+
+interface CompatParts {
+  readonly listings: Listings;
+  readonly subscribers: XdsSubscribers;
+  readonly commands: InstanceCommands;
+  readonly registrations: Registrations;
+  readonly confirmedResults: ConfirmedResults;
+}
+
+/** Serves the calls that Consul's API, DNS and xDS make at this member. `LocalRegistry` serves the native calls. */
+export class LocalCompat implements CompatService {
+  readonly #context: MemberContext;
+  readonly #parts: CompatParts;
+  readonly #listedNames: ListedNames;
+
+  constructor(context: MemberContext, parts: CompatParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#listedNames = new ListedNames(context);
+  }
+
+  listing<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
+    return this.#parts.listings.read(scope, view, options);
+  }
+
+  region(name: string): SourceRecord | undefined {
+    return this.#parts.listings.region(name);
+  }
+
+  regions(): readonly SourceRecord[] {
+    return this.#parts.listings.regions();
+  }
+
+  follow(subscriber: Subscriber, options: ServedOptions): Promise<Following> {
+    return this.#parts.subscribers.add(subscriber, options);
+  }
+
+  find(key: string, options: ServedOptions): Promise<Instance | undefined> {
+    return this.#parts.listings.find(key, options);
+  }
+
+  hasNode(name: string): boolean {
+    return this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0;
+  }
+
+  listedNameOf(consulName: string): string {
+    return this.#listedNames.of(consulName);
+  }
+
+  storesExternalNodes(): boolean {
+    return this.#context.state.position.has.externalNodes;
+  }
+
+  async register(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {
+    const registration = await this.#parseAndVet(body, compat, options);
+    this.#logNameWarnings(await this.#parts.registrations.register(registration, body.lease_id, options));
+  }
+
+  async validate(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {
+    await this.#parseAndVet(body, compat, options);
+  }
+
+  #parseAndVet(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<Registration> {
+    const policy = this.#context.settings.ttlPolicy;
+    // A Consul client sets only the time until an instance is unhealthy. The heartbeat interval is half of that time
+    // and the removal time is twice that time, so the limits are widened to match.
+    const maximumSeconds = Math.min(2 * policy.maximumSeconds, maxTtlSeconds);
+    const wider = { ...policy, minimumSeconds: policy.minimumSeconds / 2, maximumSeconds };
+    const parsed = parseRegistration(body, wider, (name) => this.#parts.registrations.makeId(name));
+    // The caller has just read the instance linearizably, so this member knows the current feature level.
+    const { catalog, position } = this.#context.state;
+    const registration = sealed({ ...withChecksOfLevel(parsed, position.featureLevel), compat });
+    // A token that is limited to environments cannot write an instance without one.
+    const kept = options.environments ? registration : keptWithStored(registration, catalog, position.has);
+    return this.#parts.registrations.vet(kept, options);
+  }
+
+  async registerHosted({ body, own }: HostedRegistration, options: WriteOptions): Promise<void> {
+    const parsed = parseRegistration(body, this.#context.settings.ttlPolicy, (name) =>
+      this.#parts.registrations.makeId(name),
+    );
+    const registration = await this.#parts.registrations.vet(sealed({ ...parsed, ...own }), options);
+    this.#logNameWarnings(await this.#parts.registrations.register(registration, body.lease_id, options));
+  }
+
+  /** A response of Consul's API has no place for warnings, so the member logs them. */
+  #logNameWarnings({ name, created }: RegistrationResult): void {
+    const { state, facilities } = this.#context;
+    for (const text of created ? nameWarnings(name, state.catalog.service(name)) : [])
+      facilities.logger.warn({ service: name }, text);
+  }
+
+  confirmHosted(
+    node: string,
+    instances: readonly UnchangedInstance[],
+    options: ServedOptions,
+  ): Promise<readonly UnchangedInstance[]> {
+    return this.#parts.confirmedResults.confirm(node, instances, options);
+  }
+
+  async setCheck(update: CheckUpdate, options: WriteOptions): Promise<void> {
+    const command = { type: 'set-check', ...update, output: asOutput(update.output) } as const;
+    const result = await this.#parts.commands.submit(command, ['check-set'], { ...options, idempotencyKey: undefined });
+    if (result.type === 'refused') throw explainRefusal(result, update, options);
+  }
+
+  async drain({ name, id }: InstanceKey, reason: string | null, options: WriteOptions, force?: boolean): Promise<void> {
+    const instance = this.#context.state.catalog.find(name, id);
+    // Without a host agent or a run, the end of the maintenance ends every drain.
+    const isApart = reason ?? instance?.registration.compat?.consul.hosted ?? instance?.maintenance?.run;
+    const why = isApart ? ({ holder: 'maintenance', ...(reason && { reason: asOutput(reason) }) } as const) : {};
+    const command = { type: 'set-maintenance', name, id, draining: reason !== null, ...why, force } as const;
+    await this.#parts.commands.setMaintenance(command, options);
+  }
+}
