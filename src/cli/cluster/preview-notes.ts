@@ -28,7 +28,7 @@ export async function readPreviewNotes(
   for (const service of gone.slice(0, maxLosses)) {
     const { current_facts = [] } = (await member.why({ service, environment }, options)).value;
     const loss = current_facts.find((fact) => fact.kind === 'loss' && fact.environment === environment);
-    if (loss) notes.push({ service, environment, text: loss.text });
+    if (loss) notes.push({ service, environment, text: loss.text, parts: loss.parts });
   }
   for (const { name: service, verdict } of own) {
     if (verdict && verdict.state !== 'up')

@@ -1,5 +1,6 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
+import { writeLocally } from '../../shared/base/text/phrases.ts';
 import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked-texts.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
@@ -11,7 +12,7 @@ import {
   servingOf,
   usualOf,
 } from '../../shared/model/verdict.ts';
-import { type Column, paint, printable, renderDuration, renderTable, withLocalTimes } from './output.ts';
+import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
@@ -63,7 +64,7 @@ export function renderOverview(
   });
   const counts = shown
     .flatMap((problem) => factLine(problem) ?? [])
-    .map((line) => `${printable(withLocalTimes(line))}\n`)
+    .map((line) => `${printable(writeLocally(line, Date.parse(whole.at)))}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
 }
@@ -90,11 +91,12 @@ function renderNodeProblems(
 }
 
 function renderDrainedNodes(
-  { drained_nodes: shown = [], drained_nodes_total: total = 0 }: Overview,
+  { drained_nodes: shown = [], drained_nodes_total: total = 0, at }: Overview,
   colour: boolean,
 ): string {
   const lines = shown.map(
-    ({ node, text }) => `${paint(printable(`node ${node}`), 'yellow', colour)}: ${printable(text)}\n`,
+    (each) =>
+      `${paint(printable(`node ${each.node}`), 'yellow', colour)}: ${printable(writeLocally(each, Date.parse(at)))}\n`,
   );
   if (total > shown.length) lines.push(`and ${total - shown.length} more drained nodes; run "chora-manifest nodes"\n`);
   return lines.join('');
@@ -102,7 +104,7 @@ function renderDrainedNodes(
 
 function renderNotes(overview: Overview, environment: string | undefined): string {
   const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0, command = 'services'): string[] => [
-    ...notesIn(notes, environment).map(({ text }) => `${printable(withLocalTimes(text))}\n`),
+    ...notesIn(notes, environment).map((note) => `${printable(writeLocally(note, Date.parse(overview.at)))}\n`),
     ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest ${command}"\n`] : []),
   ];
   const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));

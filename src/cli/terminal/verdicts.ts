@@ -1,5 +1,6 @@
 /** Shows verdicts in the terminal, with the words of `shared/model/verdict.ts`. */
 
+import { joinPhrases, type Phrase } from '../../shared/base/text/phrases.ts';
 import { unservedText } from '../../shared/model/advice/unserved.ts';
 import { distinctFacts } from '../../shared/model/causes/service-facts.ts';
 import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
@@ -51,19 +52,19 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
 }
 
 /** Returns a line with the count and the facts of a problem. The overview states silences in lines of their own. */
-export function factLine({ service, verdict, facts }: Problem): string | null {
+export function factLine({ service, verdict, facts }: Problem): Phrase | null {
   if (!verdict) return null;
   const whereOf = ({ environment }: Verdict): string => (verdict.others && environment ? ` in ${environment}` : '');
   if (facts) {
-    const texts = distinctFacts(facts).flatMap(({ kind, text }) => (kind === 'silence' ? [] : text));
-    return [`${service}${whereOf(verdict)}: ${countClause(verdict)}.`, ...texts].join(' ');
+    const texts = distinctFacts(facts).filter(({ kind }) => kind !== 'silence');
+    return joinPhrases([`${service}${whereOf(verdict)}: ${countClause(verdict)}.`, ...texts]);
   }
   // A member of an earlier release sends no facts.
   const texts = verdictsOf(verdict).flatMap((each) => {
     const text = [countText(each)?.concat('.'), each.failing_calls?.text].filter(Boolean).join(' ');
     return text && each.needs_attention ? `${service}${whereOf(each)}: ${text}` : [];
   });
-  return texts.join(' ') || null;
+  return texts.length > 0 ? joinPhrases(texts) : null;
 }
 
 /** A note without an environment holds in every environment. */

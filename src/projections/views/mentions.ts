@@ -1,6 +1,7 @@
 /** Collects what the overview mentions although it needs no attention: drains, minimums, starts, moves, losses, failing calls and vanished services. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { joinPhrases, phrase, typed } from '../../shared/base/text/phrases.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import {
   type Drained,
@@ -156,13 +157,13 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
   const notes: ServiceNote[] = [];
   for (const { service, verdict } of noted) {
     const { environment, vanished } = verdict;
-    const subject = `${service}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
+    const subject = phrase`${typed('service', service)}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
     // The overview states these kinds in other fields, and the calls of other services with their problems.
     const own = (yield* facts.listing(service, verdict)).filter(
       ({ kind, path = [] }) => !['minimum', 'silence', 'not_checked'].includes(kind) && path.length <= 2,
     );
-    const text = [`${subject}: ${servingText(verdict)}.`, ...own.map((fact) => fact.text)].join(' ');
-    notes.push({ service, ...(environment && { environment }), text });
+    const words = joinPhrases([phrase`${subject}: ${servingText(verdict)}.`, ...own]);
+    notes.push({ service, ...(environment && { environment }), ...words });
   }
   return notes;
 }

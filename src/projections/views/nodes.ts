@@ -4,6 +4,7 @@
  */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { joinPhrases, phrase, timeOf } from '../../shared/base/text/phrases.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
@@ -21,7 +22,7 @@ import { anyNodeNamed, nodesIn, serviceOfNodes } from '../../state/registry/cata
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
 import { graceMs } from '../roster/roster.ts';
-import { listOf, quoted, timeOf } from './why/sentences.ts';
+import { listOf, quoted } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
 
@@ -168,11 +169,11 @@ export function* findingDrainedNodes(
     const why = reason || note;
     const parts = [
       reason === undefined ? 'drained' : 'in maintenance',
-      drainedAtMs ? ` since ${timeOf(drainedAtMs)}` : '',
+      drainedAtMs ? phrase` since ${timeOf(drainedAtMs)}` : '',
       why ? ` with the reason ${quoted(why)}` : '',
       isInReboot(instance, nowMs) ? '; its agent is silent, as during a reboot' : '',
     ];
-    return { node: nodeNameOf(instance.registration) ?? instance.registration.id, text: parts.join('') };
+    return { node: nodeNameOf(instance.registration) ?? instance.registration.id, ...joinPhrases(parts, '') };
   });
   return oldest.total > 0 ? { drained_nodes, drained_nodes_total: oldest.total } : {};
 }

@@ -2,6 +2,7 @@
 
 import { append } from '../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { phrase, typed } from '../../shared/base/text/phrases.ts';
 import { type MissingService, maxMissing, type Preview, type ServiceNode } from '../../shared/model/dependencies.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
 import { type Verdict, verdictIn } from '../../shared/model/verdict.ts';
@@ -93,10 +94,10 @@ export function* countingPreviews(catalog: ReadonlyCatalog): Sliced<{ total: num
   if (!fullest) return { total: names.size, note: undefined };
   const others =
     crowded.length > 1 ? ` The limit is also near for ${counted(crowded.length - 1, 'other service')}.` : '';
-  const text =
-    `${fullest.name} runs in ${fullest.used} of at most ${maxFurtherEnvironments} previews and separate environments, ` +
-    `and at that limit it cannot register in a new one.${others} Run "chora-manifest previews" to find forgotten previews.`;
-  return { total: names.size, note: { service: fullest.name, text } };
+  const usage = phrase`${typed('service', fullest.name)} runs in ${fullest.used} of at most ${maxFurtherEnvironments} previews and separate environments`;
+  const advice = phrase`Run ${typed('command', 'chora-manifest previews')} to find forgotten previews.`;
+  const words = phrase`${usage}, and at that limit it cannot register in a new one.${others} ${advice}`;
+  return { total: names.size, note: { service: fullest.name, ...words } };
 }
 
 function* servicesWithPreviews(catalog: ReadonlyCatalog): Iterable<ListedService> {

@@ -1,3 +1,4 @@
+import type { Phrase } from '../base/text/phrases.ts';
 import type { Environment, Status } from '../replicated/records.ts';
 import type { ServiceFact } from './causes/service-facts.ts';
 import type { NotChecked } from './checks/not-checked.ts';
@@ -115,15 +116,14 @@ export interface FailedRegion {
 }
 
 /** Says why a service is below its `min_up` in an environment, or that its minimum blocks every drain. */
-export interface MinimumNote {
+export interface MinimumNote extends Phrase {
   readonly service: string;
   /** The field is absent if the service names no environment. */
   readonly environment?: Environment | undefined;
-  readonly text: string;
 }
 
 /** A node that is drained, or that its agent has put into maintenance. */
-export interface DrainedNode {
+export interface DrainedNode extends Phrase {
   readonly node: string;
   /** Since when and why the node is drained, in words that follow its name. */
   readonly text: string;

@@ -3,6 +3,7 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { type Phrase, phrase, typed } from '../base/text/phrases.ts';
 import { isFurther, isPreview } from '../replicated/environment-names.ts';
 import { membersService } from '../replicated/members-service.ts';
 import { standsForNodes } from '../replicated/nodes/nodes.ts';
@@ -392,13 +393,13 @@ export function countFailing({
 export function expectAdvice(
   service: string,
   { ends_with_expect, vanished, needs_attention, serving, environment }: EnvironmentVerdict,
-): string | null {
+): Phrase | null {
   if (needs_attention ? !ends_with_expect : !vanished) return null;
   if (service === membersService || standsForNodes(service)) return null;
   const flag = environment && environment !== assumedEnvironment ? ` --environment ${environment}` : '';
   const condition =
     serving === 0 ? `${service} is retired` : `${serving === 1 ? '1 instance is' : `${serving} instances are`} enough`;
-  return `If ${condition}, run "chora-manifest expect ${service} ${serving}${flag}".`;
+  return phrase`If ${condition}, run ${typed('command', `chora-manifest expect ${service} ${serving}${flag}`)}.`;
 }
 
 /** Returns how many instances usually serve in all environments of a verdict. */

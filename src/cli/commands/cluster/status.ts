@@ -1,4 +1,5 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
+import { writeLocally } from '../../../shared/base/text/phrases.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
@@ -32,7 +33,6 @@ import {
   renderData,
   renderDuration,
   renderTable,
-  withLocalTimes,
 } from '../../terminal/output.ts';
 import { renderGap, renderOverview, troubleText } from '../../terminal/overview.ts';
 import { notesIn, problemsIn } from '../../terminal/verdicts.ts';
@@ -224,9 +224,7 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
     { ...status, ...dataOf(services, environment), ...(preview_notes && { preview_notes }) },
     flags.output,
   );
-  const notes = preview_notes
-    ?.map(({ text }) => `${paint(printable(withLocalTimes(text)), 'red', io.colour)}\n`)
-    .join('');
+  const notes = preview_notes?.map((note) => `${paint(printable(writeLocally(note)), 'red', io.colour)}\n`).join('');
   io.write(
     data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour, environment, Boolean(notes)),
   );

@@ -2,15 +2,14 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase } from '../../../shared/base/text/phrases.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Verdicts } from '../verdict/index.ts';
-import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
-import { listOf, timeOf } from '../why/sentences.ts';
-import { shortlyMs } from '../why/timeline.ts';
+import { listOf } from '../why/sentences.ts';
 import { beginningsOf, findingEndedOutage } from './changes.ts';
 import { fallsBack, findingPreviewLoss } from './preview-loss.ts';
 import { maxReasons } from './reasons.ts';
@@ -38,9 +37,9 @@ export function* findingDependencyFacts(
     const subject = { service: name, verdict, history: scene.history };
     const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
     outages.push(...ended, ...(yield* findingLossInPreview(scene, name, verdict)));
-    const words =
-      troubleText(verdict, whole, direct.has(name)) ||
-      (direct.has(name) && ended.length === 0 && describeDoubt(scene, name, verdict));
+    // A dependency that counts as up can still be down, if nothing would notice its failure.
+    const isInDoubt = direct.has(name) && ended.length === 0 && scene.verdict.needs_attention && verdict.not_checked;
+    const words = troubleText(verdict, whole, direct.has(name)) || (isInDoubt && verdictText(verdict));
     const isKnown =
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
     if (words && !isKnown) append(namesByWords, words, name);
@@ -72,9 +71,7 @@ function* findingLossInPreview(
 ): Sliced<FoundFact[]> {
   if (!fallsBack(reached, verdict.environment)) return [];
   const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached, catalog.service(name));
-  return loss
-    ? [{ ...loss, kind: 'dependency', subject: name, service: name, text: `Its dependency ${loss.text}` }]
-    : [];
+  return loss ? [{ ...loss, kind: 'dependency', subject: name, service: name, ...phrase`Its dependency ${loss}` }] : [];
 }
 
 function troubleText(verdict: Verdict, whole: Verdict, isDirect: boolean): string | null {
@@ -87,16 +84,4 @@ function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefin
   for (const { registration } of latest ? [] : (listed?.headers() ?? []))
     if (covers(registration.metadata.environment)) return registration.metadata;
   return latest;
-}
-
-/** A dependency that is up can still be the cause, if it has just failed, or if nothing would notice its failure. */
-function describeDoubt(scene: Scene, name: string, verdict: Verdict): string | null {
-  const mayBeDown = scene.verdict.needs_attention && verdict.not_checked !== undefined;
-  return recentFailureText(scene, name, verdict) ?? (mayBeDown ? verdictText(verdict) : null);
-}
-
-function recentFailureText({ rosters, nowMs }: Scene, name: string, verdict: Verdict): string | null {
-  const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
-  const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
-  return failedMs > nowMs - shortlyMs ? `up, after a failure at ${timeOf(failedMs)}` : null;
 }

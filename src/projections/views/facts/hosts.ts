@@ -1,6 +1,7 @@
 /** Finds the facts about the machines of a service: the problems of its nodes, and the silences that it is part of. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase, toSentence } from '../../../shared/base/text/phrases.ts';
 import { lastingSilenceIn } from '../../../shared/model/causes/disturbances.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import type { Silence } from '../../../shared/model/overview.ts';
@@ -10,11 +11,12 @@ import { unpackRegistration } from '../../../shared/replicated/instance-header.t
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { describingRefusals, listingNodeProblems } from '../nodes.ts';
 import { findingSilences } from '../silences.ts';
+import { append } from '../verdict/calls.ts';
 import type { Records } from '../verdict/index.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { ownDrainOfNode } from '../why/node-cause.ts';
-import { counted, sentence } from '../why/sentences.ts';
+import { counted } from '../why/sentences.ts';
 import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
@@ -48,7 +50,7 @@ export class Hosts {
     const isInMass = listed?.counts.unknown || lost.some((loss) => fellInMassSilence(loss, clusterEvents));
     const mass = isInMass ? lasting : undefined;
     const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
-    const silences = all.filter(({ services, text }) => services.includes(service) || text === mass?.text);
+    const silences = all.filter(({ services, since }) => services.includes(service) || since === mass?.at);
     const problems = yield* this.#findingProblems(scene, lost);
     const refusals = yield* describingRefusals(catalog, service);
     const isStated = (losses: readonly Loss[], problem: NodeProblem): boolean =>
@@ -78,7 +80,7 @@ export class Hosts {
       if (slice.isOver()) yield;
       const { registration } = loss.instance;
       const place = nodeNameOf(registration) ?? `at ${endpointsOf(registration.interfaces)[0]?.host}`;
-      if (!byPlace.get(place)?.push(loss)) byPlace.set(place, [loss]);
+      append(byPlace, place, loss);
     }
     for (const problem of problems) {
       if (slice.isOver()) yield;
@@ -115,7 +117,7 @@ function* findingDrainedNodes({ catalog }: Scene, lost: readonly Loss[]): Sliced
     if (slice.isOver()) yield;
     const clause = isFailureKind(kind) && ownDrainOfNode(catalog, instance);
     const subject = nodeNameOf(instance.registration) ?? '';
-    if (clause && facts.size < maxReasons) facts.set(subject, { kind: 'node', subject, text: sentence(clause) });
+    if (clause && facts.size < maxReasons) facts.set(subject, { kind: 'node', subject, ...toSentence(clause) });
   }
   return [...facts.values()];
 }
@@ -130,5 +132,5 @@ function factOf(problem: NodeProblem, losses: readonly Loss[]): FoundFact {
 function withEffect(fact: FoundFact, problems: ReadonlyMap<NodeProblem, unknown>): FoundFact {
   const { services = 0, node } = [...problems.keys()].find((each) => each.node === fact.subject) ?? {};
   const effect = ` ${counted(services - 1, 'other service')} lost an instance on ${node} too.`;
-  return services > 1 ? { ...fact, text: fact.text + effect } : fact;
+  return services > 1 ? { ...fact, ...phrase`${fact}${effect}` } : fact;
 }

@@ -141,8 +141,8 @@ export class Facts {
 /** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
 function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
   const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + graceMs <= nowMs);
-  const text = isSettled && !roster?.failureSeries.some(isFlapping) && expectAdvice(service, verdict);
-  return text ? [{ kind: 'advice', subject: service, text }] : [];
+  const advice = isSettled && !roster?.failureSeries.some(isFlapping) && expectAdvice(service, verdict);
+  return advice ? [{ kind: 'advice', subject: service, ...advice }] : [];
 }
 
 /** Returns a fact in the form of the API. */

@@ -1,12 +1,14 @@
 /** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { failureText, vacancyText } from '../../../shared/model/verdict.ts';
+import { joinPhrases, phrase, timeOf, toSentence } from '../../../shared/base/text/phrases.ts';
+import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
+import { append } from '../verdict/calls.ts';
 import { absenceOf } from '../verdict/failure.ts';
 import { grouping } from '../verdict/shortage.ts';
 import {
@@ -18,7 +20,7 @@ import {
   type Loss,
   switchingMs,
 } from '../why/losses.ts';
-import { labelOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { labelOf, nameInstances, quoted, subjectOf } from '../why/sentences.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
@@ -34,7 +36,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
     const instance = instanceOf(header);
     losses.push(...lossesOfListed(instance, scene, beginnings));
     const output = instance.checks?.find(({ status }) => status === 'warning')?.output ?? '';
-    if (hasWarning && !warned.get(output)?.push(instance)) warned.set(output, [instance]);
+    if (hasWarning) append(warned, output, instance);
   }
   const forgotten: Vacancy[] = [];
   for (const vacancy of verdict.vacancies ? (roster?.vacancies.all() ?? []) : []) {
@@ -137,17 +139,14 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
     const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
     const own = vacancies.filter(({ kind, of }) => kind === group.kind && of.fate === group.fate);
-    const named = group.instance
-      ? subjectOf(own.map(({ of }) => of.label ?? of.id).sort())
-      : `${group.count} instances`;
-    const clause = [
-      (group.count > 1 || !failure) && vacancyText(group, 'instance').replace(/^\d+ instances/, () => named),
-      failure && `instance ${failureText(failure)}`,
-    ]
-      .filter(Boolean)
-      .join('; for example, ');
+    const labels = own.map(({ of }) => of.label ?? of.id).sort();
+    const fate = group.instance
+      ? phrase`${nameInstances(labels)} ${fates[group.fate][group.count > 1 ? 1 : 0]}`
+      : vacancyText(group, 'instance');
+    const example = failure && `instance ${failureText(failure)}`;
+    const clause = joinPhrases([(group.count > 1 || !failure) && fate, example], '; for example, ');
     const subject = group.label ?? group.instance ?? '';
-    return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
+    return { kind: 'loss', subject, atMs: Date.parse(group.since), ...toSentence(clause) };
   });
 }
 
@@ -162,8 +161,8 @@ function factsOfSilentStarts(losses: readonly Loss[]): FoundFact[] {
 function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {
   const labels = instances.map(labelOf);
   const atMs = instances[0]?.checks?.find(({ status }) => status === 'warning')?.sinceMs;
-  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}.`;
-  return { kind: 'warning', subject: labels[0] ?? '', atMs, text };
+  const clause = phrase`${nameInstances(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}`;
+  return { kind: 'warning', subject: labels[0] ?? '', atMs, ...toSentence(clause) };
 }
 
 /** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
@@ -182,7 +181,7 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const others = unstated.filter((each) => each.isOfLoop && !ends.includes(each));
   const facts = [
     ...factsOfSeries(ends, 'new_registration', 'restarted'),
-    ...factsOfSeries(others, 'repeated_failures', 'failed'),
+    ...factsOfSeries(others, 'repeated_failures', 'restarted or failed'),
   ];
   const loops = all.filter(isFlapping);
   // The verdict `flapping` says the same.
@@ -192,8 +191,8 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const failures = loops.flatMap((series) => series.failures);
   const atMs = Math.min(...loops.map(({ sinceMs }) => sinceMs));
   const claim = failures.every(({ id, atMs }) => crashes.has(`${id} ${atMs}`))
-    ? ({ seen: 'crash_loop', text: `A crash loop began at ${timeOf(atMs)}.` } as const)
-    : ({ seen: 'repeated_failures', text: `A series of failures began at ${timeOf(atMs)}.` } as const);
+    ? ({ seen: 'crash_loop', ...phrase`A crash loop began at ${timeOf(atMs)}.` } as const)
+    : ({ seen: 'repeated_failures', ...phrase`A series of failures began at ${timeOf(atMs)}.` } as const);
   return [
     ...facts,
     { kind: 'restart', subject: service, atMs, ...aboutInstances(failures.map(({ id }) => id)), ...claim },

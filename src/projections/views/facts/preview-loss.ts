@@ -1,6 +1,7 @@
 /** A preview that loses its last instance of a service falls back to its base. Its tests may then pass on the wrong code. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { stepsOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
@@ -10,7 +11,7 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
 import { isCrash } from '../why/losses.ts';
-import { removalClauseOf, timeOf } from '../why/sentences.ts';
+import { removalClauseOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact } from './scene.ts';
 
 /** The search for the last event of a preview gives up after this many events of other environments. */
@@ -71,9 +72,8 @@ function describeLoss(event: RegistryEvent, fallback: string | undefined): Found
   const { name, id, metadata } = event.instance.registration;
   const { environment } = metadata;
   const effect = fallback === undefined ? 'find no instance' : `reach ${fallback}`;
-  const text =
-    `${name} lost its last instance in ${environment} at ${timeOf(event.atMs)}: ${removalClauseOf(event)}. ` +
-    `Its callers in that preview now ${effect}.`;
+  const loss = phrase`${name} lost its last instance in ${environment} at ${timeOf(event.atMs)}: ${removalClauseOf(event)}.`;
+  const words = phrase`${loss} Its callers in that preview now ${effect}.`;
   const seen = isCrash(event) ? ({ seen: 'crash' } as const) : {};
-  return { kind: 'loss', subject: id, atMs: event.atMs, environment, text, ...seen, ...aboutInstances([id]) };
+  return { kind: 'loss', subject: id, atMs: event.atMs, environment, ...words, ...seen, ...aboutInstances([id]) };
 }

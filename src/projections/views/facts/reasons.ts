@@ -1,12 +1,13 @@
 /** Puts losses into words, with one sentence for each distinct reason. */
 
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { joinPhrases, phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { noRefusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
-import { counted, labelOf, listOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { counted, labelOf, listOf, nameInstances } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
 /** The instances with further reasons are only named. */
@@ -17,10 +18,8 @@ type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog' | 'lacksE
 /** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
-  return (
-    nodeDrainOf(withoutSender(loss), catalog) ??
-    `${ownClauseOf(withoutSender(loss), refusals, ['', ''])}${sequelOf(loss, true)}`
-  );
+  const told = withoutSender(loss);
+  return nodeDrainOf(told, catalog) ?? phrase`${ownClauseOf(told, refusals, ['', ''])}${sequelOf(loss, true)}`.text;
 }
 
 /** Equal events are one reason, whoever sent them. Only a source is part of the reason. */
@@ -54,8 +53,8 @@ export function* describingLosses(
   }
   const facts = [...groups.values()].map(({ now, before }) => factOfReason(sources, now, before));
   const labels = labelsOf(rest);
-  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'are' : 'is'} not serving either.`;
-  return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], text, losses: rest }] : facts;
+  const words = toSentence(phrase`${nameInstances(labels)} ${labels.length > 1 ? 'are' : 'is'} not serving either`);
+  return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], ...words, losses: rest }] : facts;
 }
 
 function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): FoundFact {
@@ -78,16 +77,16 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
     const when =
       latest.kind === 'heartbeats' && !nodeClauseOf(latest)
         ? 'Earlier'
-        : `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
-    return { ...fact, kind: 'restart', text: `${when}, ${clause}${times}.` };
+        : phrase`${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
+    return { ...fact, kind: 'restart', ...phrase`${when}, ${clause}${times}.` };
   }
   const earlier = labelsOf(before);
   const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;
-  const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ` : '';
+  const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 && phrase`at ${timeOf(atMs)}, `;
   const times =
     before.length > 0 ? `, after ${atLeast}${counted(before.length, 'such failure')}${whose} in the last hour` : '';
-  const text = sentence(when + clause + sequelOf(latest, labels.length > 1) + times) + adviceOnRefusal(latest, sources);
-  return { ...fact, kind: isOfNode ? 'node' : 'loss', text };
+  const reason = toSentence(phrase`${when}${clause}${sequelOf(latest, labels.length > 1)}${times}`);
+  return { ...fact, kind: isOfNode ? 'node' : 'loss', ...joinPhrases([reason, adviceOnRefusal(latest, sources)]) };
 }
 
 /** Says what the roster adds to the reason of a loss. */
@@ -104,12 +103,12 @@ export function clauseOfAll(
   { refusals = noRefusals, catalog }: Sources,
   latest: Loss,
   losses: readonly Loss[],
-): string {
+): Wording {
   const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
   const labels = labelsOf(losses);
   const told = losses.every(({ event }) => event?.actor === latest.event?.actor) ? latest : withoutSender(latest);
   const nodeDrain = nodeDrainOf(told, catalog);
-  if (nodeDrain) return `${nodeDrain}, with ${subjectOf(labels).replace('I', 'i')}`;
+  if (nodeDrain) return phrase`${nodeDrain}, with ${nameInstances(labels)}`;
   if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
     return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
   // The clause on missing heartbeats has one time, which must be true of all instances.
@@ -123,11 +122,11 @@ function nodeDrainOf({ kind, instance, event }: Loss, catalog: Sources['catalog'
   return kind === 'drain' && catalog ? maintenanceClauseOf(catalog, instance, event) : undefined;
 }
 
-function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): string {
+function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): Wording {
   const refusal = refusalOf(loss, refusals);
   if (!refusal) return '';
-  const last = `The last accepted one came at ${timeOf(loss.instance.lastHeartbeatMs)}.`;
-  return ` ${last} If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`;
+  const last = phrase`The last accepted one came at ${timeOf(loss.instance.lastHeartbeatMs)}.`;
+  return phrase`${last} If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`;
 }
 
 function labelsOf(losses: readonly Loss[]): string[] {

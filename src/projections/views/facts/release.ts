@@ -1,8 +1,9 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase, timeOf, toSentence } from '../../../shared/base/text/phrases.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import type { Release } from '../why/losses.ts';
-import { releaseClauseOf, sentence, timeOf } from '../why/sentences.ts';
+import { releaseClauseOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
@@ -32,8 +33,8 @@ export function* findingRelease(scene: Scene, others: readonly FoundFact[]): Sli
   const before = releases.findLast(({ event }) => event.atMs <= beganMs && beganMs <= event.atMs + shortlyMs);
   return [atMs > beganMs && before, isRecent && isRunning && latest].flatMap((release): FoundFact[] => {
     if (!release) return [];
-    const text = sentence(`${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`);
-    return [{ kind: 'release', seen: 'release', subject: service, atMs: release.event.atMs, text, release }];
+    const words = toSentence(phrase`${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`);
+    return [{ kind: 'release', seen: 'release', subject: service, atMs: release.event.atMs, ...words, release }];
   });
 }
 

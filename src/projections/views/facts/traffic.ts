@@ -2,6 +2,7 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
 import { reachedAmong } from '../../../shared/model/selector/reach.ts';
@@ -30,11 +31,14 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
       `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
     unserved && unservedSentenceOf(unserved),
     region !== undefined && (yield* describingRegions(scene, region)),
-    dependents.length > 0 && `It is needed by ${listOf(dependents)}.`,
     ...(yield* describingListed(scene)),
     ...(yield* describingSharedIds(scene)),
   ];
-  return texts.flatMap((text): FoundFact[] => (text ? [{ kind: 'traffic', subject: service, text }] : []));
+  const facts = texts.flatMap((text): FoundFact[] =>
+    text ? [{ kind: 'traffic', subject: service, ...phrase`${text}` }] : [],
+  );
+  const text = `It is needed by ${listOf(dependents)}.`;
+  return dependents.length > 0 ? [...facts, { kind: 'traffic', seen: 'needed', subject: service, text }] : facts;
 }
 
 function unservedSentenceOf({ interfaces, states }: Unserved): string {
@@ -45,10 +49,10 @@ function unservedSentenceOf({ interfaces, states }: Unserved): string {
 function* describingRegions(
   { copies, service, verdict: { state, environment } }: Scene,
   region: string,
-): Sliced<string> {
+): Sliced<Wording> {
   if (state === 'down') return `The copy from the region ${region} has only failed instances, so ask that region why.`;
   if (state === 'unknown')
-    return `Nothing confirms the copy from the region ${region}. "chora-manifest sources" shows the state of its source.`;
+    return phrase`Nothing confirms the copy from the region ${region}. ${typed('command', 'chora-manifest sources')} shows the state of its source.`;
   const regions = new Set([region]);
   for (const [name, catalog] of copies?.all() ?? []) {
     const copied = catalog.service(service);

@@ -1,3 +1,4 @@
+import type { Phrase } from '../../base/text/phrases.ts';
 import type { Environment } from '../../replicated/records.ts';
 
 /** The kinds of facts about a service, in the order in which reports state them. */
@@ -54,12 +55,13 @@ export const observations = [
   'some_calls',
   'past_calls',
   'unsent_calls',
+  'needed',
 ] as const;
 
 export type Observation = (typeof observations)[number];
 
 /** One thing that the registry knows about the present of a service. Every report renders the same list of these. */
-export interface ServiceFact {
+export interface ServiceFact extends Phrase {
   /** A later release can add kinds. */
   readonly kind: (typeof serviceFactKinds)[number];
   /** The name of the instance, the node or the service that the fact is about. Of several, it is the first. */

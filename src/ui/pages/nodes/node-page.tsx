@@ -5,7 +5,7 @@ import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { withLocalTimes } from '../../parts/time.tsx';
+import { reportText } from '../../parts/report-text.tsx';
 import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
@@ -53,7 +53,7 @@ function Node({ name }: { readonly name: string }) {
         {node.problems.map((problem, i) => (
           <bdi key={i}>{`${capitalised(nodeProblemText(problem))}${nodeProblemAdvice(problem) || '.'} `}</bdi>
         ))}
-        {drain && <bdi>{capitalised(withLocalTimes(drain.text))}.</bdi>}
+        {drain && <bdi>The node is {reportText(drain)}.</bdi>}
       </PageTitle>
       <p class="soft">{facts.map((fact, i) => [i > 0 && ' · ', <bdi key={i}>{fact}</bdi>])}</p>
       <NodeDrain node={node} instances={instances} />

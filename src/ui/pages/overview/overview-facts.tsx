@@ -1,49 +1,40 @@
 import type { ComponentChildren } from 'preact';
+import { punctuateList } from '../../../shared/base/text/formats.ts';
+import type { TextPart } from '../../../shared/base/text/phrases.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { linkTo } from '../../route.ts';
-import { type RowNames, rowFactsOf } from './row-facts.ts';
+import { type RowFact, type RowNames, rowFactsOf } from './row-facts.ts';
 
 /** Lists the current facts about a service that needs attention. */
 export function ProblemFacts({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
   const { own, elsewhere } = rowFactsOf(problem, rows);
+  // A fact has only the name of the failed instance, and the verdict has its id.
+  const { instance, label = instance } = problem.verdict?.failure ?? {};
+  const linkToFailure = ({ kind, text }: TextPart) =>
+    kind === 'instance' && text === label && linkTo('services', problem.service, { instance });
   return (
     <>
-      {own.map(({ kind, subject, text }, i) => (
-        <p key={i} class={`reason links ${kind === 'advice' ? 'soft' : ''}`}>
-          <bdi>{withLinkToFailure(problem, subject, text)}</bdi>
+      {own.map((fact, i) => (
+        <p key={i} class={`reason links ${fact.kind === 'advice' ? 'soft' : ''}`}>
+          <bdi>{reportText(fact, linkToFailure)}</bdi>
         </p>
       ))}
       {elsewhere.length > 0 && (
         <p class="reason links">
           {own.length > 0 ? 'See also ' : 'See '}
-          {elsewhere.map(({ kind, subject }, i) => [
-            i > 0 && (i === elsewhere.length - 1 ? ' and ' : ', '),
-            kind === 'silence' ? (
-              'the silence above'
-            ) : (
-              <a key={i} href={linkTo(kind === 'node' ? 'nodes' : 'services', subject)}>
-                {kind === 'node' ? `node ${subject}` : subject}
-              </a>
-            ),
-          ])}
-          .
+          {punctuateList(elsewhere.map(referTo))}.
         </p>
       )}
     </>
   );
 }
 
-/** Turns the name of the failed instance into a link. A fact has only that name, and the verdict has the id. */
-function withLinkToFailure({ service, verdict }: Problem, subject: string, text: string): ComponentChildren {
-  const { instance, label = instance } = verdict?.failure ?? {};
-  const at = subject === label ? ` ${text}`.indexOf(` ${subject}`) : -1;
-  if (at < 0) return reportText(text);
-  return (
-    <>
-      {reportText(text.slice(0, at))}
-      <a href={linkTo('services', service, { instance })}>{subject}</a>
-      {reportText(text.slice(at + subject.length))}
-    </>
+function referTo({ kind, subject }: RowFact): ComponentChildren {
+  if (kind === 'silence') return 'the silence above';
+  return kind === 'node' ? (
+    <a href={linkTo('nodes', subject)}>node {subject}</a>
+  ) : (
+    <a href={linkTo('services', subject)}>{subject}</a>
   );
 }

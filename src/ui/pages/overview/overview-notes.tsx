@@ -2,9 +2,8 @@ import type { NotChecked } from '../../../shared/model/checks/not-checked.ts';
 import { addCheckAdvice, describeNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
-import { reportText } from '../../parts/report-text.tsx';
+import { NoteText, reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
-import { withLocalTimes } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
@@ -26,9 +25,9 @@ export function Notes({ overview }: { readonly overview: Overview }) {
         <h2>Notes</h2>
       </div>
       <ul class="notes links" aria-label="Notes">
-        {drained_nodes.map(({ node, text }) => (
+        {drained_nodes.map(({ node, ...words }) => (
           <li key={node}>
-            <a href={linkTo('nodes', node)}>Node {node}</a>: <bdi>{withLocalTimes(text)}</bdi>
+            <a href={linkTo('nodes', node)}>Node {node}</a>: <bdi>{reportText(words)}</bdi>
           </li>
         ))}
         {drains.map((each) => (
@@ -36,10 +35,9 @@ export function Notes({ overview }: { readonly overview: Overview }) {
             <DrainedText drained={each} />
           </li>
         ))}
-        {service_notes.map(({ service, environment, text }) => (
-          <li key={`${service} ${environment}`}>
-            <a href={linkTo('services', service)}>{service}</a>
-            <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
+        {service_notes.map((note) => (
+          <li key={`${note.service} ${note.environment}`}>
+            <NoteText note={note} />
           </li>
         ))}
         {not_checked && <NotCheckedNote found={not_checked} />}

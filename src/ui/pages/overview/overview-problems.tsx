@@ -19,6 +19,7 @@ import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
 import type { ServingStep } from '../../parts/marked-steps.ts';
+import { NoteText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
@@ -29,7 +30,6 @@ import { ActionCommands, actionFor } from './overview-action.tsx';
 import { ProblemFacts } from './overview-facts.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
-import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
 import type { RowNames } from './row-facts.ts';
 
@@ -106,7 +106,10 @@ export function ProblemList({ status, overview }: ProblemsProps) {
           ))}
           {overview.vanished_services?.map((note) => (
             <li key={`${note.service} ${note.environment}`}>
-              <VanishedText note={note} />
+              <Icon name="deregistered" isNamed={false} />
+              <p class="links">
+                <NoteText note={note} />
+              </p>
             </li>
           ))}
           {total === 0 && unknown === 0 && nodes.length === 0 && !overview.vanished_services && (

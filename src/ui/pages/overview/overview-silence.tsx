@@ -2,7 +2,7 @@ import type { Problem, Silence } from '../../../shared/model/overview.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
-import { Since, withLocalTimes } from '../../parts/time.tsx';
+import { Since } from '../../parts/time.tsx';
 import { capitalised } from '../../parts/words.ts';
 import { isListedIn } from './overview-words.ts';
 
@@ -23,7 +23,7 @@ export function SilenceText({ silence, problems }: SilenceProps) {
       <Icon name={affected[0]?.icon ?? 'unhealthy'} label="silent" />
       <div>
         <p>
-          <b>Silence:</b> <bdi>{withLocalTimes(text)}</bdi>
+          <b>Silence:</b> <bdi>{text}</bdi>
         </p>
         {silent_nodes && (
           <p class="links">

@@ -12,18 +12,18 @@ export interface RowNames {
   readonly nodes: ReadonlySet<string>;
 }
 
-type RowFact = Pick<ServiceFact, 'kind' | 'subject' | 'text'>;
+export type RowFact = ServiceFact;
 
 /** Returns the facts that the row states, and one fact for each other row to which it refers instead. */
 export function rowFactsOf(problem: Problem, { services, nodes }: RowNames): Record<'own' | 'elsewhere', RowFact[]> {
-  const { facts = factsFromVerdict(problem), verdict, dependents } = problem;
+  const { facts = factsFromVerdict(problem), verdict } = problem;
   const own: RowFact[] = [];
   const elsewhere = new Map<string, RowFact>();
   const isSilent = facts.some(({ kind }) => kind === 'silence');
   for (const fact of distinctFacts(facts)) {
-    const { kind, subject, text } = fact;
+    const { kind, subject, seen } = fact;
     // The row ends with links to the dependents.
-    if (kind === 'traffic' && verdict?.state === 'missing' && dependents.some((name) => text.includes(name))) continue;
+    if (seen === 'needed') continue;
     const hasRow =
       kind === 'silence' || (kind === 'node' ? nodes.has(subject) : kind === 'dependency' && services.has(subject));
     if (!hasRow) own.push(fact);

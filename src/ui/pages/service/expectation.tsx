@@ -23,9 +23,7 @@ export function ExpectAdvice({ name, verdict, facts }: ExpectationProps & { read
   return (
     <>
       {verdictsOf(verdict).map((each) => {
-        const advice = facts.find(
-          ({ kind, environment }) => kind === 'advice' && environment === each.environment,
-        )?.text;
+        const advice = facts.find(({ kind, environment }) => kind === 'advice' && environment === each.environment);
         return (
           advice && (
             <p key={each.environment} class="expectation">

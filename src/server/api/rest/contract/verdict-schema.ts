@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { partKinds, type TextPart } from '../../../../shared/base/text/phrases.ts';
 import { observations, type ServiceFact, serviceFactKinds } from '../../../../shared/model/causes/service-facts.ts';
 import {
   type DrainedInstance,
@@ -127,6 +128,17 @@ export const verdict = fieldsOf<Verdict>()({
   .optional()
   .describe('Whether the service is up, in the environment that matters most.');
 
+/** The schema of the field `parts`, which stands beside a `text`. */
+export const textParts = z
+  .array(
+    fieldsOf<TextPart>()({
+      kind: z.enum(partKinds).describe('A later release can add kinds. Show the text of an unknown kind as it is.'),
+      text: z.string().describe('A time is in UTC (RFC 3339), and a command has no quotation marks.'),
+    }),
+  )
+  .optional()
+  .describe('The same text in typed parts, so that you can show local times or links. Absent if it has only words.');
+
 /** The schema of the current facts about a service, wherever a response has them. */
 export const serviceFacts = z
   .array(
@@ -138,6 +150,7 @@ export const serviceFacts = z
       text: z
         .string()
         .describe('The fact in sentences. It can contain text from clients, such as the output of a check.'),
+      parts: textParts,
       seen: z.enum(observations).optional().describe('What the fact rests on. A later release can add values.'),
       service: z.string().optional().describe('The service that the fact is about, if that is another service.'),
       instances: z.array(z.string()).optional().describe('The ids of at most 20 instances that the fact is about.'),

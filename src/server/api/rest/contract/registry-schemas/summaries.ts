@@ -19,7 +19,7 @@ import {
   serviceName,
 } from '../../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
-import { drainedInstance, serviceFacts, unserved, verdict } from '../verdict-schema.ts';
+import { drainedInstance, serviceFacts, textParts, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';
 
 export const catalog = z.array(
@@ -62,6 +62,7 @@ const serviceNote = fieldsOf<MinimumNote>()({
   service: z.string().describe('Name of the service.'),
   environment: longEnvironmentName.optional().describe('Absent if the service names no environment.'),
   text: z.string().describe('Sentences for people. They can change between releases.'),
+  parts: textParts,
 });
 
 const problem = fieldsOf<Problem>()({
@@ -168,6 +169,7 @@ export const overview = fieldsOf<Overview>()({
         text: z
           .string()
           .describe('Since when and why it is drained, for people. The words can change between releases.'),
+        parts: textParts,
       }),
     )
     .optional()
