@@ -63,7 +63,7 @@ export function renderOverview(
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
   const counts = shown
-    .flatMap((problem) => factLine(problem) ?? [])
+    .flatMap((problem) => factLine(problem, shown) ?? [])
     .map((line) => `${printable(writeLocally(line, Date.parse(whole.at)))}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;

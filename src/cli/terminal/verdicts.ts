@@ -2,15 +2,15 @@
 
 import { joinPhrases, type Phrase } from '../../shared/base/text/phrases.ts';
 import { unservedText } from '../../shared/model/advice/unserved.ts';
-import { distinctFacts } from '../../shared/model/causes/service-facts.ts';
+import { distinctFacts, type ServiceFact } from '../../shared/model/causes/service-facts.ts';
 import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../shared/model/nodes/failed-nodes.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import {
-  countClause,
   countText,
   failureText,
   serves,
+  servingText,
   startingText,
   type Verdict,
   verdictIn,
@@ -51,13 +51,20 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
   return parts.filter(Boolean).join('; ');
 }
 
-/** Returns a line with the count and the facts of a problem. The overview states silences in lines of their own. */
-export function factLine({ service, verdict, facts }: Problem): Phrase | null {
+/**
+ * Returns a line with the facts of a problem. It omits what `status` states elsewhere: a silence, a count that shows no
+ * loss, and the failing calls to another service that has its own line.
+ * @param shown all problems that get a line
+ */
+export function factLine({ service, verdict, facts }: Problem, shown: readonly Problem[] = []): Phrase | null {
   if (!verdict) return null;
   const whereOf = ({ environment }: Verdict): string => (verdict.others && environment ? ` in ${environment}` : '');
   if (facts) {
-    const texts = distinctFacts(facts).filter(({ kind }) => kind !== 'silence');
-    return joinPhrases([`${service}${whereOf(verdict)}: ${countClause(verdict)}.`, ...texts]);
+    const isRepeated = ({ kind, callers, service: called }: ServiceFact) =>
+      kind === 'silence' || (callers && called !== service && shown.some((each) => each.service === called));
+    const own = distinctFacts(facts).filter((fact) => !isRepeated(fact));
+    const count = verdict.served_before && `${servingText(verdict)}.`;
+    return own.length > 0 || count ? joinPhrases([`${service}${whereOf(verdict)}:`, count, ...own]) : null;
   }
   // A member of an earlier release sends no facts.
   const texts = verdictsOf(verdict).flatMap((each) => {

@@ -40,8 +40,8 @@ type Fields = Lists | `${Lists}_total` | 'instances_lost' | 'previews_total';
 /** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
 const severalFailures = 3;
 
-/** The line of the called service states the failures below an alarm, and the problem of a caller states its shortage. */
-const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers_some', 'unsent']);
+/** Each failure of calls is stated once: for the called service, or for a caller that is at fault itself. */
+const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers', 'suffers_some', 'excused', 'unsent']);
 
 interface Noted {
   readonly service: string;
@@ -69,9 +69,23 @@ export class Mentions {
   /** @param findings what callers have reported about the service, and what it has reported itself */
   *adding(
     service: string,
+    listed: ListedService | undefined,
     whole: Verdict,
     rosters: readonly Roster[],
-    findings: readonly CallFinding[] = [],
+    findings: readonly CallFinding[],
+  ): Sliced<void> {
+    const spellings = listed?.clashingSpellings();
+    if (spellings) this.#clashes.take({ service, text: clashText(service, spellings) });
+    if (listed) yield* this.#addingDrains(listed);
+    if (listed) yield* this.#addingMinimums(listed, whole, rosters);
+    yield* this.#addingNotes(service, whole, rosters, findings);
+  }
+
+  *#addingNotes(
+    service: string,
+    whole: Verdict,
+    rosters: readonly Roster[],
+    findings: readonly CallFinding[],
   ): Sliced<void> {
     for (const verdict of verdictsOutsidePreviews(whole)) {
       const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
@@ -94,7 +108,7 @@ export class Mentions {
   }
 
   /** The services that are below their minimum come first. */
-  *addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
+  *#addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
     for (const verdict of listed.declaresMinimum ? verdictsOutsidePreviews(whole) : []) {
       const { environment, serving, counting = serving, min_up = 0 } = verdict;
       const text = yield* describingMinimum(listed.name, listed, verdict, rosterIn(rosters, verdict));
@@ -103,12 +117,7 @@ export class Mentions {
     }
   }
 
-  addClash(listed: ListedService): void {
-    const spellings = listed.clashingSpellings();
-    if (spellings) this.#clashes.take({ service: listed.name, text: clashText(listed.name, spellings) });
-  }
-
-  *addingDrains(listed: ListedService): Sliced<void> {
+  *#addingDrains(listed: ListedService): Sliced<void> {
     // Nodes and members have reports of their own.
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
     for (const { registration, maintenance } of listed.headers()) {
@@ -158,11 +167,13 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
   for (const { service, verdict } of noted) {
     const { environment, vanished } = verdict;
     const subject = phrase`${typed('service', service)}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
-    // The overview states these kinds in other fields, and the calls of other services with their problems.
+    // The overview states these kinds in other fields, and the calls to other services with those services.
     const own = (yield* facts.listing(service, verdict)).filter(
-      ({ kind, path = [] }) => !['minimum', 'silence', 'not_checked'].includes(kind) && path.length <= 2,
+      ({ kind, path = [] }) => !['minimum', 'silence', 'not_checked'].includes(kind) && path.length === 0,
     );
-    const words = joinPhrases([phrase`${subject}: ${servingText(verdict)}.`, ...own]);
+    // Only a count that shows a loss comes first, because any other would reassure before the reader knows the problem.
+    const count = `${servingText(verdict)}.`;
+    const words = joinPhrases([phrase`${subject}:`, ...(verdict.served_before ? [count, ...own] : [...own, count])]);
     notes.push({ service, ...(environment && { environment }), ...words });
   }
   return notes;

@@ -6,7 +6,6 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { joinPhrases, phrase, timeOf } from '../../shared/base/text/phrases.ts';
 import { TopN } from '../../shared/base/top-n.ts';
-import type { Refusals } from '../../shared/model/causes/refused-heartbeats.ts';
 import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
 import { isExternal, nodeOfRecord } from '../../shared/model/nodes/node-records.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../../shared/model/nodes/refused-services.ts';
@@ -22,6 +21,7 @@ import { anyNodeNamed, nodesIn, serviceOfNodes } from '../../state/registry/cata
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
 import { graceMs } from '../roster/roster.ts';
+import type { Records } from './verdict/index.ts';
 import { listOf, quoted } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
@@ -47,70 +47,62 @@ export function worstNodeProblems(
   return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function* listingNodeProblems(
-  catalog: ReadonlyCatalog,
-  refusals: Refusals | undefined,
-  nowMs: number,
-): Sliced<readonly NodeProblem[]> {
+/** What is wrong with a node, and since when. */
+type Trouble = Pick<NodeProblem, 'kind' | 'check' | 'claimed_from' | 'refusal'> & { readonly sinceMs: number };
+
+export function* listingNodeProblems(records: Records): Sliced<readonly NodeProblem[]> {
+  const { catalog, refusals, nowMs } = records;
   const agents = serviceOfNodes(catalog);
   if (!agents) return [];
   const losses = yield* countingLosses(catalog);
-  const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
   const problems: NodeProblem[] = [];
-  const add = (
-    instance: Instance,
-    sinceMs: number,
-    details: Pick<NodeProblem, 'kind' | 'check' | 'claimed_from' | 'refusal'>,
-  ) => {
+  const add = (instance: Instance, { sinceMs, ...details }: Trouble, services = 0) => {
     const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
     // The other machine has the name once the first one has fallen silent.
     if (node === undefined || address === undefined || address === details.claimed_from) return;
-    const services = details.kind === 'conflict' || details.kind === 'refused' ? 0 : (losses.get(node) ?? 0);
     problems.push({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
-  for (const instance of agents.counts.unhealthy + losses.size > 0 ? agents.instances() : []) {
-    if (slice.isOver()) yield;
-    const node = nodeNameOf(instance.registration) ?? '';
-    const failedMs =
-      isServing(instance) && !isExternal(instance.registration) && (losses.get(node) ?? 0) > 1
-        ? yield* findingTotalFailure(catalog, node)
-        : null;
-    if (failedMs !== null) add(instance, failedMs, { kind: 'services' });
-    if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
-    const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
-    if (silentMs !== undefined)
-      add(instance, silentMs, { kind: 'heartbeats', ...refusedTokenOf(instance, silentMs, refusals) });
-    else if (check && failedNodeOf(instance) !== undefined)
-      add(instance, check.sinceMs, { kind: 'check', check: check.id });
-  }
   for (const instance of agents.instances()) {
     if (slice.isOver()) yield;
-    const refused = refusedServicesOf(instance.registration);
-    if (refused.length === 0 || silentSince(instance) !== undefined) continue;
-    add(instance, Math.min(...refused.map(({ since_ms }) => since_ms)), {
-      kind: 'refused',
-      refusal: refusalText(refused),
-    });
+    const services = losses.get(nodeNameOf(instance.registration) ?? '') ?? 0;
+    const failure =
+      services > 1 && isServing(instance)
+        ? yield* findingTotalFailure(catalog, instance)
+        : findOwnFailure(instance, records);
+    if (failure) add(instance, failure, services);
+    const refusal = findRefusal(instance);
+    if (refusal) add(instance, refusal);
   }
-  for (const { id, address, firstMs } of rivals) {
+  for (const { id, address, firstMs } of refusals?.rivalsSince(nowMs - conflictMs) ?? []) {
     if (slice.isOver()) yield;
     const instance = agents.find(id);
     if (instance && silentSince(instance) === undefined)
-      add(instance, firstMs, { kind: 'conflict', claimed_from: address });
+      add(instance, { kind: 'conflict', claimed_from: address, sinceMs: firstMs });
   }
   return problems;
 }
 
-function refusedTokenOf(
-  node: Instance,
-  silentMs: number,
-  refusals: Refusals | undefined,
-): Pick<NodeProblem, 'refusal'> {
-  const refused = refusals?.of(node, silentMs);
-  return refused && !refused.error
-    ? { refusal: `the members refused the token of heartbeats from ${refused.address}` }
-    : {};
+/** Returns the silence of a node's agent, or else the failed check of the node. */
+function findOwnFailure(node: Instance, { refusals, nowMs }: Records): Trouble | undefined {
+  if (node.status !== 'unhealthy' || isInReboot(node, nowMs)) return undefined;
+  const [sinceMs, check] = [silentSince(node), failingCheckOf(node)];
+  if (sinceMs === undefined)
+    return check && failedNodeOf(node) !== undefined
+      ? { kind: 'check', check: check.id, sinceMs: check.sinceMs }
+      : undefined;
+  const refused = refusals?.of(node, sinceMs);
+  const refusal = refused && !refused.error && `the members refused the token of heartbeats from ${refused.address}`;
+  return { kind: 'heartbeats', sinceMs, ...(refusal && { refusal }) };
+}
+
+function findRefusal(node: Instance): Trouble | undefined {
+  const refused = refusedServicesOf(node.registration);
+  if (refused.length === 0 || silentSince(node) !== undefined) return undefined;
+  return {
+    kind: 'refused',
+    refusal: refusalText(refused),
+    sinceMs: Math.min(...refused.map(({ since_ms }) => since_ms)),
+  };
 }
 
 /** Returns a sentence on the nodes whose agents cannot register a service, if there are any. */
@@ -126,19 +118,20 @@ export function* describingRefusals(catalog: ReadonlyCatalog, service: string): 
   return nodes.length > 0 ? [`On ${listOf(nodes)}, ${refusalText(all)}.`] : [];
 }
 
-/** Returns since when all services of a node fail their checks, or `null` if one of them passes, drains or is new. */
-function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<number | null> {
-  let sinceMs: number | null = null;
-  for (const leaseId of [...catalog.checked.withConsulKey(keyOfNode(node))]) {
+/** Finds that all services of a node fail their checks. That is not the case if one of them drains or is new. */
+function* findingTotalFailure(catalog: ReadonlyCatalog, { registration }: Instance): Sliced<Trouble | undefined> {
+  if (isExternal(registration)) return undefined;
+  let sinceMs = 0;
+  for (const leaseId of [...catalog.checked.withConsulKey(keyOfNode(nodeNameOf(registration) ?? ''))]) {
     if (slice.isOver()) yield;
     const instance = catalog.byLease(leaseId);
     if (!instance || isNodeInstance(instance.registration) || isPreview(instance.registration.metadata.environment))
       continue;
     const check = failingCheckOf(instance);
-    if (!check || check.sinceMs <= instance.registeredAtMs || instance.maintenance?.draining) return null;
-    sinceMs = Math.max(sinceMs ?? 0, check.sinceMs);
+    if (!check || check.sinceMs <= instance.registeredAtMs || instance.maintenance?.draining) return undefined;
+    sinceMs = Math.max(sinceMs, check.sinceMs);
   }
-  return sinceMs;
+  return sinceMs > 0 ? { kind: 'services', sinceMs } : undefined;
 }
 
 /** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */

@@ -11,7 +11,7 @@ import {
 } from '../../shared/model/verdict.ts';
 import { standingOf } from '../../shared/replicated/conditions.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
-import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
@@ -32,8 +32,8 @@ import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
 import { findingNotCheckedServices } from './not-checked-services.ts';
 import { findingLastUpChange, findingUpHistory, lastEventOf, removalOf } from './service-past.ts';
-import { type VerdictContext, Verdicts } from './verdict/index.ts';
-import { beyondPreviews, examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
+import { type Records, type VerdictContext, Verdicts } from './verdict/index.ts';
+import { beyondPreviews, distinctIn, examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
@@ -48,13 +48,20 @@ const maxNames = 10;
 /** If a service has thousands of dependents, the names to show are taken from this many dependent instances. */
 const maxDependentInstances = 100;
 
-type ProblemSummary = Omit<Problem, keyof typeof noDetails | 'facts'>;
+type ProblemSummary = Omit<Problem, keyof typeof noDetails | 'facts'> & { readonly verdict: Verdict };
 
 const noDetails = { affected: [], since: null, removal_at: null, dependents: [], last_seen: null, up_history: [] };
 
 export interface OverviewOfRevision {
   readonly value: Overview;
   readonly revision: number;
+}
+
+/** What the steps of one overview share. */
+interface Sources extends Records {
+  readonly verdicts: Verdicts;
+  readonly facts: Facts;
+  readonly lost: LostDependents;
 }
 
 interface Candidate {
@@ -85,7 +92,6 @@ interface Candidate {
  * @param history the event history of the same state
  * @param hasDetails if false, all problems have only their verdicts and counts. The worst still come first.
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* makingOverview(
   catalog: ReadonlyCatalog,
   now: Position,
@@ -96,45 +102,13 @@ export function* makingOverview(
   // The result gets the revision from the start. With a later revision, it would count as current although it may have
   // missed a change between two slices.
   const firstRevision = now.revision;
-  const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
   const records = { catalog, history, nowMs: now.wallMs, ...surroundings };
   const verdicts = new Verdicts(records);
   const facts = new Facts(records, verdicts);
-  const failing = surroundings.rosters.notableServices();
-  const lost = yield* verdicts.findingLostDependents();
-  const { doubtful, serving } = yield* findingDoubtful(catalog, surroundings.rosters);
-  const reported = yield* verdicts.findingCalls();
-  // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
-  const checked = new Set<string>();
-  const summaries: ProblemSummary[] = [];
-  const regions = new FailedRegions(history);
-  const mentions = new Mentions(facts);
-  const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
-  let missing = others;
-  for (const service of servicesToCheck(catalog, failing, lost, [...doubtful, ...reported.keys()])) {
-    if (checked.has(service)) continue;
-    checked.add(service);
-    const hasFailed = surroundings.rosters.of(service).some(({ isAtRest }) => !isAtRest);
-    const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
-    if (slice.isOver(hasFailed ? longStep : 1)) yield;
-    const verdict = yield* verdicts.judging(service);
-    const listed = catalog.service(service);
-    if (listed) mentions.addClash(listed);
-    if (listed) yield* mentions.addingDrains(listed);
-    if (listed) yield* mentions.addingMinimums(listed, verdict, surroundings.rosters.of(service));
-    yield* mentions.adding(service, verdict, surroundings.rosters.of(service), reported.get(service));
-    if (!verdict.needs_attention) continue;
-    const failures = recentFailuresIn(surroundings.rosters.of(service));
-    const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
-    const hasCause =
-      dependencies.some((name) => name !== service && isGone(catalog, name, history)) ||
-      (reported.get(service)?.some(({ role }) => role === 'suffers') ?? false);
-    const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
-    yield* regions.add(catalog.service(service), removals);
-    worst.take(candidate);
-    if (summaries.length < maxProblems) summaries.push(candidate.summary);
-    if (candidate.summary.kind === 'missing') missing++;
-  }
+  const sources = { ...records, verdicts, facts, lost: yield* verdicts.findingLostDependents() };
+  const { doubtful, serving } = yield* findingDoubtful(records);
+  const { worst, summaries, missing, regions, mentions } = yield* examiningServices(sources, doubtful);
+  const unexamined = Math.max(0, catalog.dependents.missing.size - maxMissing);
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = worstNodeProblems(yield* facts.hosts.listingNodeProblems());
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
@@ -143,64 +117,12 @@ export function* makingOverview(
   const notChecked = yield* findingNotCheckedServices(catalog);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
-  const found: Candidate[] = [];
   // The worst problems are judged again if the state has changed meanwhile, so that their details fit their counts.
-  for (const candidate of worst.items) {
-    const { summary, failures, hasCause } = candidate;
-    const verdict = revision === firstRevision ? summary.verdict : yield* verdicts.judging(summary.service);
-    if (!verdict?.needs_attention) continue;
-    found.push(candidateOf(catalog, summary.service, verdict, failures, lost, hasCause, history));
-  }
-  found.sort((one, other) => (isWorse(one, other) ? -1 : 1));
-  const parts = hasDetails ? found.map((candidate) => partsOf(catalog, candidate, lost, history)) : [];
+  const found = revision === firstRevision ? worst.items : yield* judgingAgain(sources, worst.items);
   const problems: Problem[] = hasDetails ? [] : found.map(({ summary }) => ({ ...summary, ...noDetails }));
-  for (const { instances, failed, sinceMs, last, canBeCalled, downIn, dependents, gone, problem } of parts) {
+  for (const captured of hasDetails ? found.map((candidate) => capture(sources, candidate)) : []) {
     if (slice.isOver(longStep)) yield;
-    const ids = new TopN<string>(maxNames, (one, other) => one < other);
-    const beforeRestart = yield* findingFailuresBeforeRestart(problem.service, history);
-    const failedMsOf = (instance: Instance) => beforeRestart.get(instance.leaseId) ?? unhealthySince(instance);
-    let unhealthyMs = sinceMs;
-    let removalMs = Number.POSITIVE_INFINITY;
-    for (const row of instances) {
-      if (slice.isOver()) yield;
-      if (!standingOf(row).hasFailed || isPreview(row.registration.metadata.environment)) continue;
-      const instance = instanceOf(row);
-      ids.take(instance.registration.id);
-      unhealthyMs = Math.min(unhealthyMs, failedMsOf(instance));
-      // An instance that is unhealthy only because of a probe is not removed at its next lease deadline.
-      const { to, atLeaseMs } = deadline(instance);
-      if (to === 'removed') removalMs = Math.min(removalMs, wallMs + atLeaseMs - leaseMs);
-    }
-    const up_history = yield* findingUpHistory(
-      problem.service,
-      history,
-      { revision, wallMs },
-      downIn || !problem.verdict ? 0 : servingOf(problem.verdict),
-      downIn,
-    );
-    let change: RegistryEvent | null = null;
-    if (problem.kind === 'unserved' || problem.kind === 'below_minimum') {
-      // The problem is dated to the latest change of the service.
-      change = lastEventOf(problem.service, history) ?? null;
-    } else if (!canBeCalled && problem.kind !== 'flapping') {
-      change = (yield* findingLastUpChange(problem.service, history, revision, downIn)) ?? last ?? null;
-    }
-    const found = problem.verdict ? yield* facts.listing(problem.service, problem.verdict) : [];
-    problems.push({
-      ...problem,
-      affected: failed ? leadingNames(failed, maxNames) : ids.items,
-      // Without such a change, the problem began when the first instance became unhealthy. The time is capped at the
-      // present, because the clock of an earlier leader may have been ahead.
-      since: timestampOf(change?.atMs ?? unhealthyMs, wallMs),
-      removal_at: timestampOf(removalMs),
-      dependents: leadingNames(
-        [...(dependents ?? (yield* findingDependents(catalog, problem.service))), ...gone],
-        maxNames,
-      ),
-      up_history,
-      ...(found.length > 0 && { facts: found.map(toServiceFact) }),
-      ...detailsOfCalls(problem),
-    });
+    problems.push(yield* addingDetails(sources, captured, { revision, wallMs, leaseMs }));
   }
   const detailed = new Set(worst.items.map(({ summary }) => summary.service));
   for (const summary of summaries) {
@@ -216,7 +138,7 @@ export function* makingOverview(
   const overview: Overview = {
     at: formatTimestamp(wallMs),
     services: catalog.services,
-    services_missing: missing,
+    services_missing: missing + unexamined,
     instances: total,
     instances_up: up,
     instances_unhealthy: unhealthy,
@@ -229,7 +151,7 @@ export function* makingOverview(
     ...nodes,
     ...drained,
     problems,
-    problems_total: worst.total + others,
+    problems_total: worst.total + unexamined,
     failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,
   };
   return { value: overview, revision: firstRevision };
@@ -239,10 +161,7 @@ export function* makingOverview(
  * Counts the serving instances, and finds the listed services that can need attention without any failure. Only few
  * services need a whole verdict.
  */
-function* findingDoubtful(
-  catalog: ReadonlyCatalog,
-  rosters: VerdictContext['rosters'],
-): Sliced<{ doubtful: readonly string[]; serving: number }> {
+function* findingDoubtful({ catalog, rosters }: Records): Sliced<{ doubtful: readonly string[]; serving: number }> {
   let serving = 0;
   const doubtful: string[] = [];
   for (const service of catalog.allServices()) {
@@ -258,21 +177,52 @@ function* findingDoubtful(
   return { doubtful, serving };
 }
 
-function* servicesToCheck(
-  catalog: ReadonlyCatalog,
-  failing: Iterable<string>,
-  lost: LostDependents,
-  doubtful: readonly string[],
-): Iterable<string> {
-  yield* examinedMissing(catalog);
-  for (const { name } of catalog.unhealthy) yield name;
-  yield* failing;
-  yield* lost.keys();
-  yield* doubtful;
+/** Gives the verdict on each service that may need attention or a mention, and ranks those that need attention. */
+function* examiningServices(sources: Sources, doubtful: readonly string[]) {
+  const { catalog, history, rosters, verdicts, facts, lost } = sources;
+  const reported = yield* verdicts.findingCalls();
+  const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
+  const summaries: ProblemSummary[] = [];
+  const [regions, mentions] = [new FailedRegions(history), new Mentions(facts)];
+  let missing = 0;
+  const unhealthy = Array.from(catalog.unhealthy, ({ name }) => name);
+  const groups = [
+    examinedMissing(catalog),
+    unhealthy,
+    rosters.notableServices(),
+    lost.keys(),
+    doubtful,
+    reported.keys(),
+  ];
+  for (const service of distinctIn(groups)) {
+    if (slice.isOver(rosters.of(service).some(({ isAtRest }) => !isAtRest) ? longStep : 1)) yield;
+    const verdict = yield* verdicts.judging(service);
+    const findings = reported.get(service) ?? [];
+    yield* mentions.adding(service, catalog.service(service), verdict, rosters.of(service), findings);
+    if (!verdict.needs_attention) continue;
+    const failures = recentFailuresIn(rosters.of(service));
+    const hasCause = findings.some(({ role }) => role === 'suffers') || hasLostDependency(sources, service);
+    const candidate = candidateOf(sources, service, verdict, failures, hasCause);
+    const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
+    yield* regions.add(catalog.service(service), removals);
+    worst.take(candidate);
+    if (summaries.length < maxProblems) summaries.push(candidate.summary);
+    if (candidate.summary.kind === 'missing') missing++;
+  }
+  return { worst, summaries, missing, regions, mentions };
+}
+
+function* judgingAgain(sources: Sources, candidates: readonly Candidate[]): Sliced<Candidate[]> {
+  const found: Candidate[] = [];
+  for (const { summary, failures, hasCause } of candidates) {
+    const verdict = yield* sources.verdicts.judging(summary.service);
+    if (verdict.needs_attention) found.push(candidateOf(sources, summary.service, verdict, failures, hasCause));
+  }
+  return found.sort((one, other) => (isWorse(one, other) ? -1 : 1));
 }
 
 /** Returns the services that depended on `service` until their own last instance expired. */
-function lostOf(catalog: ReadonlyCatalog, service: string, lost: LostDependents): readonly string[] {
+function lostOf({ catalog, lost }: Sources, service: string): readonly string[] {
   // Some of these services may have registered again between two slices.
   return [...(lost.get(service) ?? [])].filter((name) => !beyondPreviews(catalog.service(name)));
 }
@@ -287,18 +237,19 @@ function* findingDependents(catalog: ReadonlyCatalog, service: string): Sliced<r
   return [...names];
 }
 
-/** Returns the dependencies of a service. If it has no instance left, it returns those of its last instance. */
-function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: LocalEvents): readonly string[] {
-  const listed = beyondPreviews(catalog.service(service));
-  if (listed) return listed.nodeOutsidePreviews().dependencies;
-  return lastEventOf(service, history)?.instance.registration.metadata.dependencies ?? [];
+/** A service without instances has the dependencies of its last instance. */
+function hasLostDependency(records: Records, service: string): boolean {
+  const dependencies =
+    beyondPreviews(records.catalog.service(service))?.nodeOutsidePreviews().dependencies ??
+    lastEventOf(service, records.history)?.instance.registration.metadata.dependencies;
+  return dependencies?.some((name) => name !== service && isGone(records, name)) ?? false;
 }
 
 /**
  * Returns whether a service once existed and now has no usable instance. A service that was never registered explains
  * no failure.
  */
-function isGone(catalog: ReadonlyCatalog, service: string, history: LocalEvents): boolean {
+function isGone({ catalog, history }: Records, service: string): boolean {
   const counts = beyondPreviews(catalog.service(service))?.countsOutsidePreviews;
   return counts ? counts.up + counts.unknown === 0 : lastEventOf(service, history) !== undefined;
 }
@@ -310,17 +261,16 @@ function isOut({ state }: EnvironmentVerdict): boolean {
 
 /** Describes the problem of a service whose verdict needs attention. The instances of previews are no part of it. */
 function candidateOf(
-  catalog: ReadonlyCatalog,
+  sources: Sources,
   service: string,
   whole: Verdict,
   failures: RecentFailures,
-  lost: LostDependents,
   hasCause: boolean,
-  history: LocalEvents,
 ): Candidate {
+  const { catalog } = sources;
   const verdict = withoutPreviews(whole);
   const listed = beyondPreviews(catalog.service(service));
-  const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
+  const dependents_total = catalog.dependents.countOf(service) + lostOf(sources, service).length;
   const { flapping, expired } = failures;
   const all = verdictsOf(verdict);
   const isOutInProduction =
@@ -356,7 +306,7 @@ function candidateOf(
     ...(unserved && { unserved }),
   };
   const sparesProduction = verdict.environment !== undefined && verdict.environment !== 'production';
-  const isUnheardOf = !listed && !isGone(catalog, service, history);
+  const isUnheardOf = !listed && !isGone(sources, service);
   const downIn = isDown ? 'production' : undefined;
   return { summary, canBeCalled: isCalled && !isDown, downIn, sparesProduction, failures, hasCause, isUnheardOf };
 }
@@ -422,54 +372,83 @@ function severityOf(candidate: Candidate): number {
 /** An instance whose callers report an alarm counts like one that has failed a check. */
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
   const { kind, verdict, dependents_total, affected_total, instances, instances_expired } = summary;
-  const working = verdict ? verdict.serving - countFailing(verdict) : 0;
-  if (verdict?.failing_calls && verdict.serving > 0 && working === 0) return hasCause ? 4 : 5;
+  const working = verdict.serving - countFailing(verdict);
+  if (verdict.failing_calls && verdict.serving > 0 && working === 0) return hasCause ? 4 : 5;
   if (isUnheardOf) return kind === 'failing_calls' ? 1 : 0;
   if (!canBeCalled) return dependents_total === 0 ? 3 : hasCause ? 4 : 5;
   if (kind === 'flapping') return affected_total * 2 > instances + instances_expired ? 2 : 0;
   // A bad deployment must stand out among hundreds of services that each lost a third of their instances with a region.
-  const failed = verdict ? verdict.failed + verdict.serving - working : 0;
+  const failed = verdict.failed + verdict.serving - working;
   return failed > working ? 2 : 1;
 }
 
-/**
- * Captures a problem's current instances, and the details that need no loop over them. The caller does that loop in
- * slices.
- */
-function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDependents, history: LocalEvents) {
-  const { summary, canBeCalled, downIn, failures } = candidate;
-  const { service: name, kind } = summary;
-  const service = beyondPreviews(catalog.service(name));
-  const last = service ? undefined : lastEventOf(name, history);
-  const { id = '', version = '' } = last?.instance.registration ?? {};
-  const label = last && instanceLabel(last.instance.registration);
-  const { expired, flapping } = failures;
-  /**
-   * The ids of the affected instances by kind of problem. For the other kinds, the unhealthy instances are affected.
-   */
-  const failed: Partial<Record<ProblemKind, readonly string[]>> = {
-    expired: expired.flatMap(({ of }) => (of.fate === 'expected' ? [] : of.id)),
-    flapping: [...flapping],
-  };
+/** Captures the instances and the dependents of a problem at once, because `addingDetails` can take several slices. */
+function capture(sources: Sources, candidate: Candidate) {
+  const { catalog, history } = sources;
+  const { service } = candidate.summary;
+  const listed = beyondPreviews(catalog.service(service));
   return {
-    instances: service?.sortedHeaders(true) ?? [],
-    failed: failed[kind],
-    sinceMs: failures.sinceMs,
-    last,
-    canBeCalled,
-    downIn,
-    dependents: catalog.dependents.of(name)?.slice(0, maxNames),
-    gone: lostOf(catalog, name, lost),
-    problem: {
-      ...summary,
-      last_seen: last ? { id, ...(label !== id && { label }), version, at: formatTimestamp(last.atMs) } : null,
-    },
+    ...candidate,
+    instances: listed?.sortedHeaders(true) ?? [],
+    last: listed ? undefined : lastEventOf(service, history),
+    dependents: catalog.dependents.of(service)?.slice(0, maxNames),
+    gone: lostOf(sources, service),
   };
 }
 
-function detailsOfCalls({ kind, verdict }: ProblemSummary): Pick<Problem, 'since' | 'affected'> | undefined {
-  const calls = kind === 'failing_calls' ? verdict?.failing_calls : undefined;
-  return calls && { since: calls.since, affected: calls.instances.slice(0, maxNames) };
+type Captured = ReturnType<typeof capture>;
+type Moment = Pick<Position, 'revision' | 'wallMs' | 'leaseMs'>;
+
+function* addingDetails({ catalog, history, facts }: Sources, captured: Captured, now: Moment): Sliced<Problem> {
+  const { summary, canBeCalled, downIn, failures, last, dependents, gone } = captured;
+  const { service, kind, verdict } = summary;
+  const unhealthy = yield* summarizingUnhealthy(history, captured, now);
+  const up_history = yield* findingUpHistory(service, history, now, downIn ? 0 : servingOf(verdict), downIn);
+  let change: RegistryEvent | undefined;
+  if (kind === 'unserved' || kind === 'below_minimum') change = lastEventOf(service, history);
+  else if (!canBeCalled && kind !== 'flapping')
+    change = (yield* findingLastUpChange(service, history, now.revision, downIn)) ?? last;
+  const calls = kind === 'failing_calls' ? verdict.failing_calls : undefined;
+  const affected: Partial<Record<ProblemKind, readonly string[]>> = {
+    expired: failures.expired.flatMap(({ of }) => (of.fate === 'expected' ? [] : of.id)),
+    flapping: [...failures.flapping],
+  };
+  const found = yield* facts.listing(service, verdict);
+  return {
+    ...summary,
+    last_seen: last ? describeLastSeen(last) : null,
+    affected: calls?.instances.slice(0, maxNames) ?? leadingNames(affected[kind] ?? unhealthy.ids, maxNames),
+    // Without such a change, the problem began when the first instance became unhealthy. The time is capped at the
+    // present, because the clock of an earlier leader may have been ahead.
+    since: calls?.since ?? timestampOf(change?.atMs ?? Math.min(failures.sinceMs, unhealthy.sinceMs), now.wallMs),
+    removal_at: timestampOf(unhealthy.removalMs),
+    dependents: leadingNames([...(dependents ?? (yield* findingDependents(catalog, service))), ...gone], maxNames),
+    up_history,
+    ...(found.length > 0 && { facts: found.map(toServiceFact) }),
+  };
+}
+
+/** Returns the first ids of the unhealthy instances, the earliest of their failures, and the next of their removals. */
+function* summarizingUnhealthy(history: LocalEvents, { summary, instances }: Captured, { wallMs, leaseMs }: Moment) {
+  const ids = new TopN<string>(maxNames, (one, other) => one < other);
+  const beforeRestart = yield* findingFailuresBeforeRestart(summary.service, history);
+  let [sinceMs, removalMs] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+  for (const row of instances) {
+    if (slice.isOver()) yield;
+    if (!standingOf(row).hasFailed || isPreview(row.registration.metadata.environment)) continue;
+    const instance = instanceOf(row);
+    ids.take(instance.registration.id);
+    sinceMs = Math.min(sinceMs, beforeRestart.get(instance.leaseId) ?? unhealthySince(instance));
+    // An instance that is unhealthy only because of a probe is not removed at its next lease deadline.
+    const { to, atLeaseMs } = deadline(instance);
+    if (to === 'removed') removalMs = Math.min(removalMs, wallMs + atLeaseMs - leaseMs);
+  }
+  return { ids: ids.items, sinceMs, removalMs };
+}
+
+function describeLastSeen({ instance: { registration }, atMs }: RegistryEvent): Problem['last_seen'] {
+  const [{ id, version }, label] = [registration, instanceLabel(registration)];
+  return { id, ...(label !== id && { label }), version, at: formatTimestamp(atMs) };
 }
 
 function timestampOf(epochMs: number, latestMs = epochMs): string | null {

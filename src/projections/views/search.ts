@@ -14,6 +14,9 @@ const longText = 32;
 /** The kinds of hit whose value several services can share. */
 const sharedKinds = ['tag', 'owner', 'region'] as const;
 
+/** The hit for each such value, which counts its services. */
+type SharedHits = Map<string, SearchHit>;
+
 const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
 
 /**
@@ -70,13 +73,8 @@ class TextSearch {
   }
 
   /** Finds services, tags, owners, regions, nodes, and instances with exactly this id. */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *inServices(services: Iterable<ListedService>): Sliced<void> {
-    const counts = {
-      tag: new Map<string, number>(),
-      owner: new Map<string, number>(),
-      region: new Map<string, number>(),
-    };
+    const shared: SharedHits = new Map();
     for (const service of services) {
       const { name } = service;
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
@@ -84,17 +82,21 @@ class TextSearch {
       if (named) this.#addInstance(named);
       if (standsForNodes(name)) yield* this.#inNodes(service);
       if (slice.isOver()) yield;
-      for (const kind of sharedKinds) {
-        for (const value of service.valuesOf(kind)) {
-          if (this.#isIn(value)) counts[kind].set(value, (counts[kind].get(value) ?? 0) + 1);
-          if (slice.isOver(this.#step)) yield;
-        }
-      }
+      yield* this.#inSharedValues(service, shared);
     }
+    for (const hit of shared.values()) {
+      this.#add(hit);
+      if (slice.isOver()) yield;
+    }
+  }
+
+  *#inSharedValues(service: ListedService, shared: SharedHits): Sliced<void> {
     for (const kind of sharedKinds) {
-      for (const [match, services] of counts[kind]) {
-        this.#add({ kind, match, services });
-        if (slice.isOver()) yield;
+      for (const match of service.valuesOf(kind)) {
+        if (slice.isOver(this.#step)) yield;
+        if (!this.#isIn(match)) continue;
+        const key = `${kind} ${match}`;
+        shared.set(key, { kind, match, services: (shared.get(key)?.services ?? 0) + 1 });
       }
     }
   }

@@ -1,11 +1,11 @@
 /** Plays the acts of a generated day on the real state machine. */
 
-import { findingVerdict } from '../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import type { Verdict } from '../../../src/shared/model/verdict.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { findingVerdict } from '../../harness/verdicts.ts';
 import type { Act, Profile } from './days.ts';
 
 export const service = 'web';

@@ -32,8 +32,7 @@ export class Hosts {
   }
 
   *listingNodeProblems(): Sliced<readonly NodeProblem[]> {
-    const { catalog, refusals, nowMs } = this.#records;
-    this.#problems ??= yield* listingNodeProblems(catalog, refusals, nowMs);
+    this.#problems ??= yield* listingNodeProblems(this.#records);
     return this.#problems;
   }
 

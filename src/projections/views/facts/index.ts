@@ -90,7 +90,8 @@ export class Facts {
   *#listingIn(scene: Scene): Sliced<FoundFact[]> {
     const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
-    const calls = yield* findingCallFacts(scene, yield* this.#verdicts.findingCalls(), instances);
+    const findings = yield* this.#verdicts.findingCalls();
+    const calls = yield* findingCallFacts(scene, findings, instances);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...calls];
     const ends = calls.flatMap(({ callers = [], service: called }) => [...callers, called ?? service]);
     const others = [...new Set(ends)].filter((name) => name !== service).slice(0, 2 * maxReasons);
@@ -98,7 +99,7 @@ export class Facts {
     const facts: FoundFact[] = [
       ...own,
       ...(yield* findingNotChecked(scene)),
-      ...(yield* findingRelease(scene, own)),
+      ...(yield* findingRelease(scene, own, findings.get(service))),
       ...(yield* findingOwnChanges(scene, own)),
       ...(yield* this.listingChanges(others, verdict, beginningsOf(own))),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),

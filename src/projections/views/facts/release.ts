@@ -1,41 +1,84 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { phrase, timeOf, toSentence } from '../../../shared/base/text/phrases.ts';
+import { joinPhrases, phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isRemoval } from '../../roster/observations.ts';
+import type { CallFinding } from '../verdict/calls.ts';
 import type { Release } from '../why/losses.ts';
-import { releaseClauseOf } from '../why/sentences.ts';
+import { labelOf, listOf, releaseClauseOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import type { FoundFact, Scene } from './scene.ts';
+
+const failingRoles = new Set<CallFinding['role']>(['fails', 'disputed', 'fails_some']);
 
 /**
  * Finds the latest new version, if it came recently or shortly before one of the other facts, and has not been rolled back.
  * If that version came during an outage of calls, it also finds the version that came shortly before the outage.
+ * @param calls what callers have reported about the service
  */
-export function* findingRelease(scene: Scene, others: readonly FoundFact[]): Sliced<FoundFact[]> {
-  const { service, listed, covers, nowMs } = scene;
+export function* findingRelease(
+  scene: Scene,
+  others: readonly FoundFact[],
+  calls: readonly CallFinding[] = [],
+): Sliced<FoundFact[]> {
+  const { service, nowMs } = scene;
   const releases = yield* findingReleases(scene);
   const latest = releases.at(-1);
   if (!latest) return [];
   const { atMs, instance } = latest.event;
   const { version } = instance.registration;
-  let isRunning = others.some(({ losses = [] }) =>
-    losses.some((loss) => loss.instance.registration.version === version),
-  );
-  for (const { registration } of listed?.headers() ?? []) {
-    if (slice.isOver()) yield;
-    isRunning ||= registration.version === version && covers(registration.metadata.environment);
-    if (isRunning) break;
-  }
+  const versions = yield* sortingVersions(scene, calls);
+  const isRunning =
+    versions.listed.has(version) ||
+    others.some(({ losses = [] }) => losses.some((loss) => loss.instance.registration.version === version));
   const times = others.flatMap(({ atMs, losses = [] }) => [atMs, ...losses.map(({ event }) => event?.atMs)]);
   const steady = scene.verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
   const isRecent = [nowMs, ...times, ...steady].some((ms = 0) => atMs <= ms && ms <= atMs + shortlyMs);
   const beganMs = others.find(({ seen }) => seen === 'calls')?.atMs ?? 0;
   const before = releases.findLast(({ event }) => event.atMs <= beganMs && beganMs <= event.atMs + shortlyMs);
-  return [atMs > beganMs && before, isRecent && isRunning && latest].flatMap((release): FoundFact[] => {
-    if (!release) return [];
-    const words = toSentence(phrase`${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`);
-    return [{ kind: 'release', seen: 'release', subject: service, atMs: release.event.atMs, ...words, release }];
+  const stated = [atMs > beganMs && before, isRecent && isRunning && latest].flatMap((release) => release || []);
+  return stated.map((release) => {
+    const deployment = toSentence(phrase`${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`);
+    const words = joinPhrases([deployment, release === stated.at(-1) && describeVersions(versions, release)]);
+    return { kind: 'release', seen: 'release', subject: service, atMs: release.event.atMs, ...words, release };
   });
+}
+
+interface Versions {
+  /** Maps the name of each instance that has failed, or that fails calls, to its version. */
+  readonly failing: Map<string, string>;
+  /** The versions of the other serving instances. */
+  readonly others: Set<string>;
+  readonly listed: Set<string>;
+}
+
+function* sortingVersions({ listed, covers, roster }: Scene, calls: readonly CallFinding[]): Sliced<Versions> {
+  const failed = roster?.vacancies
+    .all()
+    .filter(({ kind, of }) => kind === 'failure' && of.fate !== 'expected' && covers(of.environment));
+  const failing = new Map(failed?.map(({ of }) => [of.label ?? of.id, of.version]));
+  const versions: Versions = { failing, others: new Set(), listed: new Set() };
+  const reported = new Set(calls.flatMap(({ role, callReport }) => (failingRoles.has(role) ? callReport.id : [])));
+  for (const row of listed?.headers() ?? []) {
+    if (slice.isOver()) yield;
+    const { id, version, metadata } = row.registration;
+    if (!covers(metadata.environment)) continue;
+    versions.listed.add(version);
+    if (reported.has(id)) failing.set(labelOf(instanceOf(row)), version);
+    else if (isServing(row)) versions.others.add(version);
+  }
+  return versions;
+}
+
+/** A release alone reads like the cause, also if the failing instances do not run it. */
+function describeVersions({ failing, others }: Versions, { event }: Release): Wording {
+  const all = new Set([event.instance.registration.version, ...failing.values(), ...others]);
+  if (failing.size === 0 || all.size === 1) return null;
+  const list = (versions: Iterable<string>) =>
+    listOf([...new Set(versions)].map((each) => statedVersion(each) ?? 'no stated version').sort());
+  const own = `${listOf([...failing.keys()].sort())} ${failing.size > 1 ? 'have' : 'has'} ${list(failing.values())}`;
+  return `The failing ${own}${others.size > 0 ? `, and the others have ${list(others)}` : ''}.`;
 }
 
 /** Maps each version to the time since which it is known to run. */

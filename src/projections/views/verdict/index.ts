@@ -64,11 +64,6 @@ type ShortageFields = Pick<
 const noTallies: Tallies = new Map();
 const worstFirst = Object.keys(verdictStates);
 
-/** Gives the verdict on one service. Without an environment, the verdict covers all environments of the service. */
-export function* findingVerdict(records: Records, service: string, environment?: string): Sliced<Verdict> {
-  return verdictIn(yield* new Verdicts(records).judging(service), environment);
-}
-
 /** Returns the given descriptions of services, each with its verdict. */
 export function* addingVerdicts<T extends { readonly name: string }>(
   records: Records,

@@ -44,6 +44,16 @@ export function* examinedMissing(catalog: ReadonlyCatalog): Iterable<string> {
   }
 }
 
+/** Yields each name once. It reads each group only when its turn comes, so the caller can pause between two names. */
+export function* distinctIn(groups: readonly Iterable<string>[]): Iterable<string> {
+  const seen = new Set<string>();
+  for (const names of groups)
+    for (const name of names) {
+      if (!seen.has(name)) yield name;
+      seen.add(name);
+    }
+}
+
 /** Returns the environments of the listed instances that depend on a service. What a preview lacks raises no alarm. */
 export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
   const needs: Environments = new Set();

@@ -17,7 +17,7 @@ import { assumedEnvironment, type Environment } from '../../../shared/replicated
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
-import { beyondPreviews, examinedMissing } from './needs.ts';
+import { beyondPreviews, distinctIn, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
 
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
@@ -27,12 +27,11 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
   const lost = yield* verdicts.findingLostDependents();
   const reported = yield* verdicts.findingCalls();
   const services: ServiceState[] = [];
-  // A name can come twice, and Prometheus refuses a repeated series.
-  const seen = new Set<string>();
-  for (const service of namesIn(catalog, records.rosters.unsettledServices(), [...lost.keys(), ...reported.keys()])) {
+  // These services can need attention without any instance.
+  const unlisted = [records.rosters.unsettledServices(), lost.keys(), reported.keys(), examinedMissing(catalog)];
+  for (const service of distinctIn([listedNamesIn(catalog), ...unlisted])) {
     if (slice.isOver()) yield;
-    if (seen.has(service) || standsForNodes(service)) continue;
-    seen.add(service);
+    if (standsForNodes(service)) continue;
     const verdict = yield* verdicts.judging(service);
     const listed = beyondPreviews(catalog.service(service));
     if (!listed && verdict.state === 'stopped' && !verdictsOf(verdict).some(({ vanished }) => vanished)) continue;
@@ -72,13 +71,9 @@ function stateIn(
   return { service, environment, state: isPartlyDown ? 'degraded' : state, minUp: min_up, instances };
 }
 
-/** Yields the listed services, and those that can need attention without any instance. */
-function* namesIn(catalog: ReadonlyCatalog, failing: Iterable<string>, needed: Iterable<string>): Iterable<string> {
+function* listedNamesIn(catalog: ReadonlyCatalog): Iterable<string> {
   for (const service of catalog.allServices())
     if (beyondPreviews(service) || catalog.dependents.countOf(service.name) > 0) yield service.name;
-  yield* failing;
-  yield* needed;
-  yield* examinedMissing(catalog);
 }
 
 function* findingNodeStates(catalog: ReadonlyCatalog): Sliced<readonly NodeState[]> {

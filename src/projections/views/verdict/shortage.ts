@@ -2,6 +2,7 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
@@ -73,9 +74,10 @@ export function* findingShortage(
     if (slice.isOver()) yield;
   }
   const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
+  const additional = listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : [];
   return {
-    usual: counts.usual,
-    vacancies,
+    usual: counts.usual + additional.length,
+    vacancies: [...additional, ...vacancies],
     alarming: failures.length === vacancies.length ? failures : yield* keeping(vacancies, raisesAlarm),
     failures,
     spare,
@@ -87,6 +89,30 @@ export function* findingShortage(
       .filter((series) => isFlapping(series) && covers(series.environment))
       .flatMap((series) => series.failures),
   };
+}
+
+/**
+ * The first failures after a scale-out leave no vacancy, because the newcomers could be replacements. If further instances
+ * fail, the reports name all of them, so the count must include all of them. A process that was silent before the newest
+ * instance came has never served beside that instance, and stays replaced.
+ * @param spare the ids of the unhealthy instances that have left no vacancy
+ */
+function* findingFailedSurplus(
+  roster: Roster,
+  listed: ListedService,
+  failures: readonly Vacancy[],
+  spare: readonly string[],
+): Sliced<Vacancy[]> {
+  if (spare.length === 0) return [];
+  let newestMs = failures.reduce((latest, { of }) => Math.max(latest, of.registeredAtMs), 0);
+  for (const row of listed.headers()) {
+    if (slice.isOver()) yield;
+    const { environment = assumedEnvironment } = row.registration.metadata;
+    if (environment === roster.environment && isServing(row)) newestMs = Math.max(newestMs, row.registeredAtMs);
+  }
+  const noted = spare.flatMap((id) => roster.notes.get(id)?.of ?? []);
+  const overlapping = noted.filter(({ fate, lastSignMs }) => fate === 'unhealthy' && lastSignMs > newestMs);
+  return overlapping.map((of) => ({ kind: 'failure', sinceMs: of.atMs, of }));
 }
 
 /** Returns the roster of a verdict's environment. */

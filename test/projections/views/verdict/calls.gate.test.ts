@@ -2,7 +2,6 @@ import { Registry } from 'prom-client';
 import { beforeEach, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../../src/cli/terminal/graph-views.ts';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { verdictBeside } from '../../../../src/server/api/mcp/verdicts.ts';
 import { addVerdictGauges } from '../../../../src/server/api/metrics/verdict-gauges.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
@@ -10,6 +9,7 @@ import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import type { CallFailure } from '../../../../src/shared/model/causes/call-reports.ts';
 import { serves } from '../../../../src/shared/model/verdict.ts';
 import { remarksOf } from '../../../../src/ui/pages/problem-summary.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { CalledWorld } from './called-world.ts';
 import { readsOf, whyOf } from './reporters.ts';
 

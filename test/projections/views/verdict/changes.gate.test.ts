@@ -1,10 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../../src/cli/terminal/graph-views.ts';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import { registration } from '../../../harness/machine-driver.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { callTool, readsOf } from './reporters.ts';
 import { World } from './world.ts';
 

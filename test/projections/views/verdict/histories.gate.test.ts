@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { timeLimit } from '../../../background/time-limit.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { readsOf, reporters, whyOf } from './reporters.ts';
 import { environments, type Place, refusedFrom, type Step, services, steps, World } from './world.ts';
 

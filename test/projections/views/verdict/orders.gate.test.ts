@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { World } from './world.ts';
 
 /** What a process shares with the previous process of its worker. */

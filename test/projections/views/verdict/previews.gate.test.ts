@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { findingServiceStates } from '../../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { graphIn } from '../../../../src/shared/model/environment-graph.ts';
 import { serves, verdictFor, withoutPreviews } from '../../../../src/shared/model/verdict.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { readsOf } from './reporters.ts';
 import { environments, type Step, services, steps, World } from './world.ts';

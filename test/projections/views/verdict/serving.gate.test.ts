@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { serves, verdictFor } from '../../../../src/shared/model/verdict.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { readsOf } from './reporters.ts';
 import { World } from './world.ts';
 
@@ -38,7 +38,7 @@ test('maintenance does not hide an outage, and status shows its cause and the dr
 test('added instances are only mentioned, even if they never become ready', () => {
   launch('ab', 'passing', { version: '0.0.0' });
   launch('cde', 'critical', { version: '0.0.0' });
-  expect(status()).toMatch(/shop: 2 instances are serving.* instances c, d and e .* not ready yet\./);
+  expect(status()).toMatch(/shop: .* instances c, d and e .* not ready yet\. 2 instances are serving\./);
   world.wait(600);
   expect(verdictOf()).toMatchObject({ state: 'up', serving: 2, failed: 3 });
 });

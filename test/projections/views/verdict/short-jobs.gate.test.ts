@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { World } from './world.ts';
 
 test.each([

@@ -1,10 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
-import { findingVerdict } from '../../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { verdictFor, verdictText } from '../../../../src/shared/model/verdict.ts';
 import { registration } from '../../../harness/machine-driver.ts';
+import { findingVerdict } from '../../../harness/verdicts.ts';
 import { readsOf } from './reporters.ts';
 import { World } from './world.ts';
 
