@@ -19,7 +19,6 @@ import { instanceOf } from '../../state/registry/catalog/packed-registration.ts'
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { Position } from '../../state/registry/command-executor.ts';
 import { deadline } from '../../state/registry/leases.ts';
-import { rostersLevel } from '../../state/registry/levels.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
@@ -132,9 +131,7 @@ export function* makingOverview(
   }
   // Only a snapshot without rosters lacks the failures from before it.
   const hasGap =
-    now.featureLevel < rostersLevel &&
-    history.startRevision > now.foundingRevision &&
-    history.startMs > wallMs - lapseMs;
+    !now.has.storedRosters && history.startRevision > now.foundingRevision && history.startMs > wallMs - lapseMs;
   const overview: Overview = {
     at: formatTimestamp(wallMs),
     services: catalog.services,

@@ -5,8 +5,8 @@ import { Verdicts } from '../../../src/projections/views/verdict/index.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { unservedText } from '../../../src/shared/model/advice/unserved.ts';
 import type { Overview } from '../../../src/shared/model/overview.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
-import { checksLevel, locksLevel } from '../../../src/state/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { RecordedMachine } from '../../state/registry/recorded-machine.ts';
 
@@ -111,7 +111,7 @@ test('lists a service whose instances are unknown after a restart of the cluster
 });
 
 test('lists a service while no candidate of an environment can lead, but not during a handover', () => {
-  machine.apply({ type: 'raise-level', featureLevel: locksLevel }, '');
+  machine.apply({ type: 'raise-level', featureLevel: levelFor.locks }, '');
   const enter = (id: string, more: Partial<Registration>) => {
     const candidate = { ...registration('db', id), candidate: true, ...more };
     machine.apply({ type: 'register', registration: candidate, validateDependencies: false });
@@ -839,7 +839,7 @@ test('does not blame the region if a service and one that needs it failed there'
 });
 
 function registerWith(more: Partial<Registration>): number {
-  machine.apply({ type: 'raise-level', featureLevel: checksLevel }, '');
+  machine.apply({ type: 'raise-level', featureLevel: levelFor.checks }, '');
   const own = { ...registration('db', 'a'), ...more };
   const { result } = machine.apply({ type: 'register', registration: own, validateDependencies: false });
   if (result.type !== 'registered') throw new Error(result.type);

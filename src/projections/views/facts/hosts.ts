@@ -1,5 +1,6 @@
 /** Finds the facts about the machines of a service: the problems of its nodes, and the silences that it is part of. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, toSentence } from '../../../shared/base/text/phrases.ts';
 import { lastingSilenceIn } from '../../../shared/model/causes/disturbances.ts';
@@ -11,7 +12,6 @@ import { unpackRegistration } from '../../../shared/replicated/instance-header.t
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { describingRefusals, listingNodeProblems } from '../nodes.ts';
 import { findingSilences } from '../silences.ts';
-import { append } from '../verdict/calls.ts';
 import type { Records } from '../verdict/index.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';

@@ -1,5 +1,6 @@
 /** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { joinPhrases, phrase, timeOf, toSentence } from '../../../shared/base/text/phrases.ts';
 import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
@@ -8,7 +9,6 @@ import type { Instance, RegistryEvent } from '../../../shared/replicated/machine
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
-import { append } from '../verdict/calls.ts';
 import { absenceOf } from '../verdict/failure.ts';
 import { grouping } from '../verdict/shortage.ts';
 import {
