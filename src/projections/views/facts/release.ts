@@ -6,7 +6,7 @@ import { instanceOf } from '../../../state/registry/catalog/packed-registration.
 import { isRemoval } from '../../roster/observations.ts';
 import type { CallFinding } from '../verdict/calls.ts';
 import type { Release } from '../why/losses.ts';
-import { labelOf, listOf, releaseClauseOf } from '../why/sentences.ts';
+import { labelOf, listOf, nameInstances, releaseClauseOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
@@ -77,8 +77,8 @@ function describeVersions({ failing, others }: Versions, { event }: Release): Wo
   if (failing.size === 0 || all.size === 1) return null;
   const list = (versions: Iterable<string>) =>
     listOf([...new Set(versions)].map((each) => statedVersion(each) ?? 'no stated version').sort());
-  const own = `${listOf([...failing.keys()].sort())} ${failing.size > 1 ? 'have' : 'has'} ${list(failing.values())}`;
-  return `The failing ${own}${others.size > 0 ? `, and the others have ${list(others)}` : ''}.`;
+  const own = phrase`${nameInstances([...failing.keys()].sort())} ${failing.size > 1 ? 'have' : 'has'} ${list(failing.values())}`;
+  return phrase`The failing ${own}${others.size > 0 ? `, and the others have ${list(others)}` : ''}.`;
 }
 
 /** Maps each version to the time since which it is known to run. */

@@ -100,7 +100,7 @@ describe('with failing calls', () => {
     world.start('api/api-canary', { version: '1.1.0' });
     expect((await whyOf(world, 'api')).summary).not.toContain('The failing');
     called.call({ shop: { 'api-1': {}, 'api-2': failing, 'api-canary': {} } });
-    const versions = 'The failing api-2 has 1.0.0, and the others have 1.0.0 and 1.1.0.';
+    const versions = 'The failing instance api-2 has 1.0.0, and the others have 1.0.0 and 1.1.0.';
     expect((await whyOf(world, 'api')).summary).toContain(versions);
     expect(status()).toContain(versions);
   });
