@@ -38,7 +38,7 @@ export function Why({ explanation, hasProblem }: WhyProps) {
       </h2>
       {lines.map((line, i) => (
         <p key={i}>
-          <bdi>{reportText({ text: withLocalTimes(line) })}</bdi>
+          <bdi>{reportText(line)}</bdi>
         </p>
       ))}
       {facts.length > 0 && <Events facts={facts} />}
