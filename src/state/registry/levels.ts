@@ -56,11 +56,9 @@ export function checkLevel(level: number, supported: number): void {
 }
 
 // These names remain only until their last users ask for a capability.
-export const mergedElectionsLevel = levelFor.mergedElections;
 export const rostersLevel = levelFor.storedRosters;
 export const columnsLevel = levelFor.instanceColumns;
 export const refinedRostersLevel = levelFor.rosterAlignment;
 export const serversLevel = levelFor.servers;
-export const runsLevel = levelFor.restartRuns;
 export const locksLevel = levelFor.locks;
 export const checksLevel = levelFor.checks;

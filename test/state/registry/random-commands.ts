@@ -9,7 +9,6 @@ import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
 import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
-import { runsLevel } from '../../../src/state/registry/levels.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { sample } from '../../fields/samples.ts';
 import { captureOf, entry } from '../../harness/machine-driver.ts';
@@ -37,7 +36,7 @@ const checkChoices: readonly CheckBody[] = [
 
 /** Returns the fields of one of two runs, or none. */
 function runAt({ appliedIndex, position }: ProjectedState): object {
-  if (position.featureLevel < runsLevel || appliedIndex % 3 === 0) return {};
+  if (!position.has.restartRuns || appliedIndex % 3 === 0) return {};
   const [id, step] = [`run-${appliedIndex % 3}`, runSteps[appliedIndex % 7]];
   return step ? { draining: step !== 'cancel', run: { id, step } } : { run: { id, due_in: 30, hold: 5 } };
 }
