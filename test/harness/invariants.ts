@@ -1,8 +1,8 @@
 import { brokenRosterInvariants } from '../../src/projections/roster/invariants.ts';
 import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
 import { ReportGuard } from '../../src/shared/base/report-guard.ts';
-import { brokenInvariants } from '../../src/state/registry/invariants.ts';
 import { RegistryState } from '../../src/state/registry/registry-state.ts';
+import { brokenInvariants } from './state-invariants.ts';
 
 /** A check reads the whole state. So a state with twice this many records is checked after every second entry, and so on. */
 const recordsPerEntry = 64;

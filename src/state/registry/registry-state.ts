@@ -52,7 +52,7 @@ type LastSlice = Omit<ApplyOutcome, 'events'> & { readonly events: readonly Chan
  * through which the reports read the projection.
  */
 export class RegistryState<Reader = unknown> {
-  /** Only tests set this function, to check `invariants.ts` after each command and each restored snapshot. */
+  /** Only tests set this function, to check the invariants after each command and each restored snapshot. */
   static inspect: ((state: RegistryState, executor: CommandExecutor, after: 'entry' | 'snapshot') => void) | undefined;
   readonly #limits: RegistryLimits;
   /** The local instances. Only commands change them. The instances of other regions are in `copies`. */

@@ -3,16 +3,16 @@
  * All members apply the same log, so an assertion in production would stop all of them at once, and again at each start.
  */
 
-import { statusOfChecks } from '../../shared/replicated/checks/checks.ts';
-import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
-import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
-import type { Instance } from '../../shared/replicated/machine.ts';
-import { holdersOf } from '../../shared/replicated/maintenance.ts';
-import type { Environment } from '../../shared/replicated/records.ts';
-import { isExcused } from './check-states.ts';
-import type { CommandExecutor } from './command-executor.ts';
-import { textOfLock } from './locks/bare-leases.ts';
-import type { RegistryState } from './registry-state.ts';
+import { statusOfChecks } from '../../src/shared/replicated/checks/checks.ts';
+import { isTakenAsUp } from '../../src/shared/replicated/conditions.ts';
+import { electionOf } from '../../src/shared/replicated/locks/election-groups.ts';
+import type { Instance } from '../../src/shared/replicated/machine.ts';
+import { holdersOf } from '../../src/shared/replicated/maintenance.ts';
+import type { Environment } from '../../src/shared/replicated/records.ts';
+import { isExcused } from '../../src/state/registry/check-states.ts';
+import type { CommandExecutor } from '../../src/state/registry/command-executor.ts';
+import { textOfLock } from '../../src/state/registry/locks/bare-leases.ts';
+import type { RegistryState } from '../../src/state/registry/registry-state.ts';
 
 interface Inspection {
   readonly state: RegistryState;
