@@ -40,7 +40,7 @@ describe("one caller's failures", () => {
     const [problem] = readsOf(world).overview.problems;
     expect(problem && impactOf(problem)).toEqual({ broken: ['shop'], atRisk: ['admin'] });
     expect(problem?.verdict && shownVerdict(problem.verdict).colour).toBe('warn');
-    expect(status()).toContain('pay: 2 of 2 instances fail calls from shop.');
+    expect(status()).toContain('pay: 40 of 40 calls from shop to pay-1 and pay-2');
     expect(status() + (await why('pay')).summary).not.toContain('working');
     expect(await factsOf('pay', 'calls')).toMatchObject([
       { at: since, callers: ['shop'], instances: ['pay-1', 'pay-2'], calls: 40, failures: 40 },
