@@ -154,20 +154,39 @@ export interface Response {
 const maxPointedAt = 0x3fff;
 
 /** Marks the response as truncated if an answer does not fit. Addresses of targets are optional: a client can ask for missing ones. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function encodeResponse(
-  { head, maxBytes, opt }: Query,
-  { code, aliases = [], answers = [], first = 0, authority }: Response,
-): Buffer {
+export function encodeResponse({ head, maxBytes, opt }: Query, response: Response): Buffer {
+  const { code, aliases = [], answers = [], authority } = response;
   const wanted = answers.reduce((sum, { record, additional }) => sum + record.length + (additional?.length ?? 0), 0);
   const aliasBytes = aliases.reduce((sum, { length }) => sum + pointerBytes + length, 0);
   const fixedBytes = (authority?.length ?? 0) + (opt?.length ?? 0);
   const packet = Buffer.allocUnsafe(
     Math.min(maxBytes, head.length + aliasBytes + wanted + 2 * pointerBytes * answers.length + fixedBytes),
   );
-  let at = head.copy(packet);
+  const { count, additionals, end } = writeRecords(packet, head.copy(packet), packet.length - fixedBytes, response);
+  let at = end;
+  at += authority?.copy(packet, at) ?? 0;
+  at += opt?.copy(packet, at) ?? 0;
+  // The upper bits of the code are in the OPT record.
+  if (opt) packet.writeUInt8(responseCodes[code] >> 4, at - opt.length + 5);
+  packet.writeUInt16BE(encodeFlags(head, code, count < aliases.length + answers.length), 2);
+  const counts = [head.length > headerBytes ? 1 : 0, count, authority ? 1 : 0, additionals + (opt ? 1 : 0)];
+  for (const [position, each] of counts.entries()) packet.writeUInt16BE(each, 4 + 2 * position);
+  return packet.subarray(0, at);
+}
+
+/**
+ * Writes the aliases, the answers and the addresses of their targets, as far as they fit between `start` and `limit`.
+ * @returns the numbers of records in the answer section and in the additional section, and the offset after them
+ */
+function writeRecords(
+  packet: Buffer,
+  start: number,
+  limit: number,
+  { aliases = [], answers = [], first = 0 }: Response,
+): { readonly count: number; readonly additionals: number; readonly end: number } {
+  let at = start;
   const add = (nameAt: number, record: Buffer): boolean => {
-    if (at + pointerBytes + record.length + fixedBytes > packet.length) return false;
+    if (at + pointerBytes + record.length > limit) return false;
     at = packet.writeUInt16BE(0xc000 | nameAt, at);
     at += record.copy(packet, at);
     return true;
@@ -191,16 +210,13 @@ export function encodeResponse(
   }
   let additionals = 0;
   for (const [record, nameAt] of targets) if (add(nameAt, record)) additionals++;
-  at += authority?.copy(packet, at) ?? 0;
-  at += opt?.copy(packet, at) ?? 0;
-  // The upper bits of the code are in the OPT record.
-  if (opt) packet.writeUInt8(responseCodes[code] >> 4, at - opt.length + 5);
+  return { count, additionals, end: at };
+}
+
+function encodeFlags(head: Buffer, code: ResponseCode, isTruncated: boolean): number {
   const isAuthoritative = code === 'NOERROR' || code === 'NXDOMAIN';
   const flags =
-    (isAuthoritative ? dnsPacket.AUTHORITATIVE_ANSWER : 0) | (count < total ? dnsPacket.TRUNCATED_RESPONSE : 0);
+    (isAuthoritative ? dnsPacket.AUTHORITATIVE_ANSWER : 0) | (isTruncated ? dnsPacket.TRUNCATED_RESPONSE : 0);
   // The opcode, RD and CD are copied from the query.
-  packet.writeUInt16BE(0x8000 | (head.readUInt16BE(2) & 0x7910) | flags | (responseCodes[code] & 0xf), 2);
-  const counts = [head.length > headerBytes ? 1 : 0, count, authority ? 1 : 0, additionals + (opt ? 1 : 0)];
-  for (const [position, each] of counts.entries()) packet.writeUInt16BE(each, 4 + 2 * position);
-  return packet.subarray(0, at);
+  return 0x8000 | (head.readUInt16BE(2) & 0x7910) | flags | (responseCodes[code] & 0xf);
 }

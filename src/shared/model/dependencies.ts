@@ -79,7 +79,6 @@ export function related(...query: Parameters<typeof findingRelated>): readonly R
  * The generator pauses regularly, because a few hundred registrations can have half a million dependencies.
  * @param transitive whether to include services that are related only through other services
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* findingRelated(
   graph: DependencyGraph,
   name: string,
@@ -91,16 +90,8 @@ export function* findingRelated(
     nodes.set(node.name, node);
     if (slice.isOver()) yield;
   }
-  const dependents = new Map<string, string[]>();
-  for (const { from, to } of direction === 'dependents' ? graph.edges : []) {
-    const known = dependents.get(to);
-    if (known) known.push(from);
-    // A missing service depends on nothing, so its dependents matter only if the search begins at that service.
-    else if (to === name || nodes.has(to)) dependents.set(to, [from]);
-    if (slice.isOver()) yield;
-  }
-  const next = (each: string) =>
-    (direction === 'dependents' ? dependents.get(each) : nodes.get(each)?.dependencies) ?? [];
+  const dependents = direction === 'dependents' ? yield* indexingDependents(graph, nodes, name) : null;
+  const next = (each: string) => (dependents ? dependents.get(each) : nodes.get(each)?.dependencies) ?? [];
   /** Maps each related service to whether it is related directly. */
   const found = new Map<string, boolean>();
   let missing = 0;
@@ -118,8 +109,34 @@ export function* findingRelated(
     }
   }
   found.delete(name);
+  return yield* describingRelated(found, nodes, missing > 0 ? graph.missing : []);
+}
+
+/** Maps each service to the services that depend on it directly. @param start the service at which the search begins */
+function* indexingDependents(
+  graph: DependencyGraph,
+  nodes: ReadonlyMap<string, ServiceNode>,
+  start: string,
+): Sliced<ReadonlyMap<string, readonly string[]>> {
+  const dependents = new Map<string, string[]>();
+  for (const { from, to } of graph.edges) {
+    const known = dependents.get(to);
+    if (known) known.push(from);
+    // A missing service depends on nothing, so its dependents matter only if the search begins at that service.
+    else if (to === start || nodes.has(to)) dependents.set(to, [from]);
+    if (slice.isOver()) yield;
+  }
+  return dependents;
+}
+
+/** @param found maps each related service to whether it is related directly */
+function* describingRelated(
+  found: ReadonlyMap<string, boolean>,
+  nodes: ReadonlyMap<string, ServiceNode>,
+  missing: DependencyGraph['missing'],
+): Sliced<readonly RelatedService[]> {
   const services: RelatedService[] = [];
-  const absent = new Map(missing > 0 ? graph.missing.map((each) => [each.name, each.verdict]) : []);
+  const absent = new Map(missing.map((each) => [each.name, each.verdict]));
   for (const each of [...found.keys()].sort()) {
     // The fields are copied one by one, because objects made by a spread take several times as much memory.
     const { status, instances, instances_up, instances_unhealthy } = nodes.get(each) ?? nothing;

@@ -84,45 +84,71 @@ function arrowsFrom(name: string, next: Arrows): readonly string[] {
  * "Depth-First Search and Linear Graph Algorithms", 1972). It uses no recursion, because a long chain of dependencies
  * could overflow the stack.
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* findingComponents(next: Arrows): Sliced<readonly (readonly string[])[]> {
-  const visits = new Map<string, Visit>();
-  const open: Visit[] = [];
-  const components: string[][] = [];
+  const search = new ComponentSearch(next);
   for (const root of next.keys()) {
-    if (visits.has(root)) continue;
-    const path: Visit[] = [];
-    const enter = (name: string) => {
-      const visit: Visit = { name, order: visits.size, low: visits.size, component: null, arrowsFollowed: 0 };
-      visits.set(name, visit);
-      open.push(visit);
-      path.push(visit);
-    };
-    enter(root);
-    for (let visit = path.at(-1); visit; visit = path.at(-1)) {
-      if (slice.isOver()) yield;
-      const to = next.get(visit.name)?.[visit.arrowsFollowed++];
-      if (to !== undefined) {
-        const seen = visits.get(to);
-        if (!seen) enter(to);
-        else if (!seen.component) visit.low = Math.min(visit.low, seen.order);
-        continue;
-      }
-      path.pop();
-      const above = path.at(-1);
-      if (above) above.low = Math.min(above.low, visit.low);
-      if (visit.low !== visit.order) continue;
-      const component: string[] = [];
-      for (const member of open.splice(open.lastIndexOf(visit))) member.component = component;
-      components.push(component);
-    }
+    if (search.visits.has(root)) continue;
+    search.enter(root);
+    while (search.step()) if (slice.isOver()) yield;
   }
   // The keys of `next` are sorted, so this loop fills each component in the order of the names.
   for (const name of next.keys()) {
     if (slice.isOver()) yield;
-    visits.get(name)?.component?.push(name);
+    search.visits.get(name)?.component?.push(name);
   }
-  return components;
+  return search.components;
+}
+
+/** The state of Tarjan's depth-first search. It creates the components, but leaves them empty. */
+class ComponentSearch {
+  readonly visits = new Map<string, Visit>();
+  readonly components: string[][] = [];
+  readonly #next: Arrows;
+  /** The visited services whose component is not complete yet (Tarjan's stack). */
+  readonly #open: Visit[] = [];
+  /** The services from the root of the search to the current service. */
+  readonly #path: Visit[] = [];
+
+  constructor(next: Arrows) {
+    this.#next = next;
+  }
+
+  enter(name: string): void {
+    const order = this.visits.size;
+    const visit: Visit = { name, order, low: order, component: null, arrowsFollowed: 0 };
+    this.visits.set(name, visit);
+    this.#open.push(visit);
+    this.#path.push(visit);
+  }
+
+  /**
+   * Follows the next arrow of the current service, or leaves the service if it has no further arrow.
+   * @returns false if the search has already left its root
+   */
+  step(): boolean {
+    const visit = this.#path.at(-1);
+    if (!visit) return false;
+    const to = this.#next.get(visit.name)?.[visit.arrowsFollowed++];
+    if (to === undefined) this.#leave(visit);
+    else this.#follow(visit, to);
+    return true;
+  }
+
+  #follow(visit: Visit, to: string): void {
+    const seen = this.visits.get(to);
+    if (!seen) this.enter(to);
+    else if (!seen.component) visit.low = Math.min(visit.low, seen.order);
+  }
+
+  #leave(visit: Visit): void {
+    this.#path.pop();
+    const above = this.#path.at(-1);
+    if (above) above.low = Math.min(above.low, visit.low);
+    if (visit.low !== visit.order) return;
+    const component: string[] = [];
+    for (const member of this.#open.splice(this.#open.lastIndexOf(visit))) member.component = component;
+    this.components.push(component);
+  }
 }
 
 interface Visit {
