@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { run } from '../../cli/command-line.ts';
 import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
@@ -41,7 +41,14 @@ describe.skipIf(!consulProgram)('import consul', () => {
   const external = (node: string, address: string, Service: object, Checks: readonly object[]) =>
     write('catalog/register', { Node: node, Address: address, Service, Checks });
 
-  beforeAll(async () => {
+  const writeSettings = async () => {
+    for (const key of 'abcdef') await write(`kv/config/${key}`, { password: 'a-secret' });
+  };
+  const importOnce = async () => expect(await importing()).toMatchObject({ code: 0 });
+
+  // Nearly every test changes Consul or the registry, so each test gets new ones.
+  beforeEach(async () => {
+    status = 200;
     const ports = await freePorts(2);
     await once(target.listen(ports[0], '127.0.0.1'), 'listening');
     [open = '', closed = ''] = ports.map((port) => `127.0.0.1:${port}`);
@@ -79,9 +86,10 @@ describe.skipIf(!consulProgram)('import consul', () => {
     await waitFor(async () => (await silent()).length === 0 || undefined, { timeoutMs: 30_000, what: 'all probes' });
   });
 
-  afterAll(async () => {
+  afterEach(async () => {
     await Promise.all([consul?.stop(), cluster?.stop()]);
-    target.close();
+    target.closeAllConnections();
+    await once(target.close(), 'close');
   });
 
   test('a dry run and wrong arguments change nothing', async () => {
@@ -147,7 +155,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
 
   test('counts and names what it leaves in Consul, without the values of keys', async () => {
     expect((await importing(['--dry-run'])).err).not.toMatch(/copy keys|sessions|prepared queries|node meta/);
-    for (const key of 'abcdef') await write(`kv/config/${key}`, { password: 'a-secret' });
+    await writeSettings();
     await write('session/create', { Name: 'leader-lock' });
     const query = { Name: 'nearest', Service: { Service: 'db' } };
     await call(consul.url, 'POST', '/v1/query', query, { headers: { 'x-consul-token': token } });
@@ -174,6 +182,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
     const headers = { 'x-consul-token': token };
     const put = async (path: string, body: Buffer) =>
       expect(await (await fetch(`${consul.url}/v1/kv/${path}`, { method: 'PUT', headers, body })).json()).toBe(true);
+    await writeSettings();
     const { ID } = (await ofConsul('PUT', 'session/create', {})).body;
     await put(`lock?acquire=${ID}&flags=16210313421097356768`, Buffer.from([0, 255, 128]));
     for (const key of ['large/1', 'large/2']) await put(key, Buffer.alloc(512 * 1024, key));
@@ -199,6 +208,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
   });
 
   test('a token of Consul for some keys copies those keys, and warns that Consul hides others', async () => {
+    for (const key of ['large/1', 'large/2', 'other']) await write(`kv/${key}`, key);
     const Rules = 'key_prefix "large/" { policy = "read" }';
     await write('acl/policy', { Name: 'large', Rules });
     const { SecretID } = (await ofConsul('PUT', 'acl/token', { Policies: [{ Name: 'large' }] })).body;
@@ -207,6 +217,8 @@ describe.skipIf(!consulProgram)('import consul', () => {
   });
 
   test('repeating it changes nothing', async () => {
+    await writeSettings();
+    await importOnce();
     const probed = 'health/state/any?filter=Type!=ttl and Type!=maintenance and Output==""';
     await expect.poll(() => read(probed.replaceAll(' ', '+'))).toEqual([]);
     const before = await index();
@@ -215,6 +227,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
   });
 
   test('repeating it follows Consul, and members probe by themselves', async () => {
+    await importOnce();
     await write('agent/check/fail/service:worker');
     await write('agent/service/maintenance/resting?enable=false');
     await external('far', '10.0.0.7', { Service: 'worker' }, [{ CheckID: 'disk', Status: 'critical' }]);
@@ -226,7 +239,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
   });
 
   test('a copied status ends, and a service that switches over finds its instance', async () => {
-    await write('agent/check/pass/service:worker');
+    await importOnce();
     await importing(['--valid-for', '1s']);
     await expect
       .poll(() => read('health/checks/worker'))
