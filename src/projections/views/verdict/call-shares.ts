@@ -44,16 +44,17 @@ export function nameFailures(all: Reports): string {
   return formatList([...kinds.map((kind) => outcomes[kind] ?? `got ${kind}`), ...others], { word: 'or' }) || 'failed';
 }
 
-/** Returns the counts of the other listed instances from the same reports, if all calls to such an instance have worked. */
+/** Returns what the same callers have reported about the listed instances of the service at which all calls have worked. */
 export function findWorkingCalls({ calls, catalog }: CallRecords, failing: Reports): StoredCallReport[] {
-  const identifyReport = (each: StoredCallReport) => `${each.name}/${each.calledIn}/${each.reportedMs}`;
   return [...groupBy(failing, callerKeyOf).values()].flatMap((own) => {
-    const reports = new Set(own.map(identifyReport));
-    return [...(calls?.callReports.from((own[0] as StoredCallReport).caller) ?? [])].flatMap((each) => {
+    const { caller, name: called, calledIn } = own[0] as StoredCallReport;
+    const fromMs = Math.min(...own.map(({ reportedMs }) => reportedMs));
+    return [...(calls?.callReports.from(caller) ?? [])].flatMap((each) => {
+      if (each.name !== called || each.calledIn !== calledIn || each.reportedMs < fromMs) return [];
       const { name, id, failures, laterAttempts = 0, laterFirstAttempts } = each;
       const counts = failures > 0 && { calls: laterAttempts, first_attempts: laterFirstAttempts };
       const working = { ...each, ...counts, failures: 0, first_failures: 0, failure: undefined, mixed_failures: false };
-      return working.calls > 0 && reports.has(identifyReport(each)) && catalog.headerOf(name, id) ? working : [];
+      return working.calls > 0 && catalog.headerOf(name, id) ? working : [];
     });
   });
 }
@@ -65,7 +66,9 @@ function nameReporters(catalog: ReadonlyCatalog, name: string, own: Reports): st
   const listed = ids.filter((id) => service?.headerOf(id));
   const environments = distinct(own.map((each) => environmentOfCaller(catalog, each) ?? ''));
   const sizes = environments.map((environment) => (environment ? service?.sizeIn(environment) : service?.size) ?? 0);
-  if ((listed.length || ids.length) >= sizes.reduce((sum, size) => sum + size)) return name;
+  // A process that has restarted under an id that is not listed must not count twice.
+  const covered = listed.length || distinct(own.map(({ address }) => address)).length;
+  if (covered >= sizes.reduce((sum, size) => sum + size)) return name;
   if (ids.length === 1 && listed[0]) return labelIn(catalog, { name, id: listed[0] });
   return `${ids.length} ${ids.length === 1 ? 'process' : 'processes'} of ${name}`;
 }

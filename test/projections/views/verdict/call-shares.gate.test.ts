@@ -54,6 +54,18 @@ test.each([
   expect(await summaryOf('pay')).toContain(`20 of 20 calls from ${name} to pay-1`);
 });
 
+test('two ids from one address do not stand for a service with two instances', async () => {
+  for (const each of ['job/job-a', 'job/job-b']) world.start(each);
+  const lease_id = world.state.catalog.find('pay', 'pay-1')?.leaseId ?? 0;
+  const instances = [{ name: 'pay', id: 'pay-1', lease_id, calls: 20, failures: 20, ...refused }];
+  for (let round = 0; round < 2; round++) {
+    world.wait(10);
+    for (const id of ['before-restart', 'after-restart'])
+      world.calls.callReports.add({ caller: { name: 'job', id }, instances }, '10.0.0.7', world.wallMs);
+  }
+  expect(await summaryOf('pay')).toContain('from 2 processes of job to pay-1');
+});
+
 test('the calls of a caller that is cut off do not stand for those of its siblings', async () => {
   world.start('shop/shop-2');
   world.call({ shop: { 'pay-1': refused, 'stock-1': refused } });
