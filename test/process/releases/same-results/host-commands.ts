@@ -63,11 +63,12 @@ export class HostCommands {
     [6, (scene) => this.#expire(scene)],
     [18, (scene) => ({ type: 'set-maintenance', ...this.#chooseKey(scene), ...this.#chooseDrain(scene) })],
     [3, (scene) => ({ type: 'set-maintenance', ...this.#chooseKey(scene), weight: 7 })],
+    [2, (scene) => this.#maintainDrained(scene)],
     [8, (scene) => this.#drainNode(scene)],
     [4, (scene) => this.#setCheck(scene)],
     [5, (scene) => this.#useSession(scene)],
     [5, (scene) => this.#useSource(scene)],
-    [3, (scene) => this.#enrol(scene)],
+    [4, (scene) => this.#enrol(scene)],
     [1, (scene) => this.#makeRareCommand(scene)],
     [2, ({ state }) => ({ type: 'open-term', term: state.position.term + 1, coldStart: true })],
     [1, () => ({ type: 'expect', name: 'web', environment: 'production', count: this.#random.integer(4) })],
@@ -117,12 +118,9 @@ export class HostCommands {
     return this.#register(this.#registrations.makeHosted(scene.host, 'node'), scene);
   }
 
-  #deregister(scene: Scene): Command & NodeLimited {
-    const key = this.#chooseKey(scene);
-    const command = { type: 'deregister', ...key, leaseId: null } as const;
-    if (key.name !== agentService) return this.#random.boolean() ? command : { ...command, reason: 'exit code 1' };
-    const onNode = { node: key.id.slice(0, 2), isOfToken: true };
-    return this.#random.boolean() ? command : { ...command, reason: leftOnPurpose, onNode };
+  #deregister(scene: Scene): Command {
+    const command = { type: 'deregister', ...this.#chooseKey(scene), leaseId: null } as const;
+    return this.#random.boolean() ? command : { ...command, reason: 'exit code 1' };
   }
 
   #expire({ state, listed }: Scene): Command {
@@ -152,6 +150,12 @@ export class HostCommands {
       ...kind,
       ...random.oneOf<object>([{ force: true }, { min_up: 3 }, { arrivedAtIndex: state.appliedIndex }]),
     };
+  }
+
+  #maintainDrained({ listed }: Scene): Command {
+    const drained = listed.find(({ maintenance }) => maintenance?.draining && !maintenance.reason);
+    const { name = 'web', id = 'b-0' } = drained?.registration ?? {};
+    return { type: 'set-maintenance', name, id, draining: true, holder: 'maintenance', reason: 'disk' };
   }
 
   #drainNode(scene: Scene): Command {
@@ -208,12 +212,21 @@ export class HostCommands {
     return changing(source, leaseId, { puts, inSync: this.#random.boolean(), ...limit });
   }
 
-  #enrol({ state, host }: Scene): Command {
-    const invitation = hashOf('hosts');
-    const rights = { write: [], admin: false };
-    if (state.nodeInvitations.all().some(({ hash }) => hash === invitation))
-      return { type: 'enrol-node', invitation, node: host, name: host, hash: hashOf(`${state.appliedIndex}`) };
-    return { type: 'invite-nodes', nodes: '*', hash: invitation, ...rights, uses: 99, validMs: 1e9, secrets: [] };
+  /** Takes a step in the life of the host h4. Only a host that owns nothing can enrol, so no other command uses h4. */
+  #enrol({ state }: Scene): Command & NodeLimited {
+    const [node, invitation] = ['h4', hashOf('hosts')];
+    const offer = { nodes: '*', hash: invitation, write: [], admin: false, uses: 99, validMs: 1e9, secrets: [] };
+    if (!state.nodeInvitations.all().some(({ hash }) => hash === invitation)) return { type: 'invite-nodes', ...offer };
+    const registration = this.#registrations.makeHosted(node, 'node');
+    const { name, id } = registration;
+    if (state.catalog.find(name, id)) {
+      const farewell = this.#random.boolean() && { reason: leftOnPurpose, onNode: { node, isOfToken: true } };
+      return { type: 'deregister', name, id, leaseId: null, ...farewell };
+    }
+    if (this.#random.boolean()) return { type: 'register', registration, validateDependencies: false };
+    // The actor marks the token as an enrolled one.
+    const actor = `invitation ${invitation.slice(0, 12)} (192.0.2.4)`;
+    return { type: 'enrol-node', invitation, node, name: node, hash: hashOf(`${state.appliedIndex}`), actor };
   }
 
   /** Returns a command that needs a higher feature level than others of its type. */

@@ -66,7 +66,7 @@ export class HostRegistrations {
     const check: HostedCheck = { id: 'own', name: '', notes: '', output: '', of_node: false, status: 'passing', kind };
     const { body, own } = toHostedRegistration({
       node,
-      service: subject === 'service' ? this.#defineService() : null,
+      service: subject === 'service' ? this.#defineService('production') : null,
       checks: subject === 'service' && this.#random.boolean() ? [check] : [],
       maintenance: null,
       claim: { id: `boot-${this.#boots.get(host) ?? 0}` },
@@ -77,7 +77,7 @@ export class HostRegistrations {
 
   /** Returns what a member registers for a client of Consul's API. */
   makeConsul(host: string): Registration {
-    const { body, compat } = toRegistration(parseService(this.#defineService(), host, addressOf(host)));
+    const { body, compat } = toRegistration(parseService(this.#defineService('prod'), host, addressOf(host)));
     // Release 0.5.0 stored an instance with `prod` in its `Meta` without an environment.
     const { environment: _environment, ...withoutEnvironment } = body.metadata;
     const metadata = compat.consul.meta.environment === 'prod' ? withoutEnvironment : body.metadata;
@@ -90,9 +90,9 @@ export class HostRegistrations {
     };
   }
 
-  #defineService(): Record<string, unknown> {
+  #defineService(production: 'prod' | 'production'): Record<string, unknown> {
     const random = this.#random;
-    const environment = random.oneOf([{}, {}, {}, { environment: 'prod' }, { [environmentKey]: 'pr-1-on-staging' }]);
+    const environment = random.oneOf([{}, {}, { environment: production }, { [environmentKey]: 'pr-1-on-staging' }]);
     const Name = random.oneOf(['web', 'web', 'pay-api', 'pay_api']);
     const Meta = { min_up: random.oneOf(['1', '2']), ...environment };
     return { Name, ID: `${Name}-${random.integer(2)}`, Port: 80, Meta };
