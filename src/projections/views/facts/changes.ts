@@ -67,6 +67,11 @@ export function* findingMoveAway(scene: Scene): Sliced<boolean> {
   return (yield* readingChanges(scene)).some((each) => leavesVacancy(each, scene));
 }
 
+/** States the instances that have left the environment of the scene for another one, while nothing has replaced them. */
+export function* findingMoves(scene: Scene): Sliced<FoundFact[]> {
+  return describing((yield* readingChanges(scene)).filter((each) => leavesVacancy(each, scene)));
+}
+
 function leavesVacancy({ seen, replaced }: Change, { roster, covers }: Scene): boolean {
   const { id = '', metadata } = replaced?.registration ?? {};
   return seen === 'move' && covers(metadata?.environment) && roster?.vacancies.get(id) !== undefined;
