@@ -1,7 +1,7 @@
-import { brokenRosterInvariants } from '../../src/projections/roster/invariants.ts';
 import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
 import { ReportGuard } from '../../src/shared/base/report-guard.ts';
 import { RegistryState } from '../../src/state/registry/registry-state.ts';
+import { brokenRosterInvariants } from './roster-invariants.ts';
 import { brokenInvariants } from './state-invariants.ts';
 
 /** A check reads the whole state. So a state with twice this many records is checked after every second entry, and so on. */

@@ -1,10 +1,10 @@
-/** These rules hold for the rosters between any two log entries. Only the tests and the simulator check them. */
+/** These rules hold for the rosters between any two log entries. */
 
-import { isServing } from '../../shared/replicated/conditions.ts';
-import { isPreview } from '../../shared/replicated/environment-names.ts';
-import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
-import type { ProjectedState } from './projected-state.ts';
-import { isGone } from './roster.ts';
+import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
+import { isGone } from '../../src/projections/roster/roster.ts';
+import { isServing } from '../../src/shared/replicated/conditions.ts';
+import { isPreview } from '../../src/shared/replicated/environment-names.ts';
+import { standsForNodes } from '../../src/shared/replicated/nodes/nodes.ts';
 
 /** Returns each rule that the rosters break, with the record that breaks it. This reads the whole catalog. */
 export function brokenRosterInvariants(state: ProjectedState): string[] {
