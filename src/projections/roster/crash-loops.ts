@@ -16,6 +16,8 @@ export interface Series extends Pick<InstanceObservation, 'environment' | 'versi
   readonly failures: readonly Pick<InstanceObservation, 'id' | 'atMs'>[];
 }
 
+export type Started = Pick<InstanceObservation, 'id' | 'version' | 'registeredAtMs'>;
+
 export function isFlapping({ failures }: Series): boolean {
   return failures.length >= flappingFailures;
 }
@@ -39,7 +41,7 @@ export function isBystander(all: readonly Series[], { id, registeredAtMs }: Inst
 }
 
 /** A process with another version ends a series, as in a rollback. A peer that only returns from a drain does not. */
-export function isEndedBy(series: Series, started: { id?: string; version: string; registeredAtMs: number }): boolean {
+export function isEndedBy(series: Series, started: Started): boolean {
   if (started.version === series.version) return false;
   return started.registeredAtMs >= series.sinceMs || started.id === series.failures.at(-1)?.id;
 }

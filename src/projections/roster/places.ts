@@ -52,13 +52,13 @@ export class Places<Item extends { readonly of: Occupant }> {
     return this.get(id) ?? (site === undefined ? undefined : this.newest(site));
   }
 
-  /** Returns whether an item with another id has the same site. */
-  hasOtherAt({ id, site }: Occupant): boolean {
-    if (site === undefined || !this.newest(site)) return false;
-    return this.#lists?.get(site)?.findLast(({ item }) => item && item.of.id !== id) !== undefined;
+  /** Returns the newest item at a site that fits. It reads the later items of that site. */
+  newestAt(site: string | undefined, fits: (item: Item) => boolean): Item | undefined {
+    if (site === undefined || !this.newest(site)) return undefined;
+    return this.#lists?.get(site)?.findLast(({ item }) => item && fits(item))?.item;
   }
 
-  /** Returns the oldest item that fits. Unlike the other searches, this one reads all items before it. */
+  /** Returns the oldest item that fits. It reads all items before it. */
   oldest(fits: (item: Item) => boolean): Item | undefined {
     for (const { item } of this.#byId?.values() ?? []) if (fits(item as Item)) return item;
     return undefined;

@@ -1,14 +1,12 @@
 /** Connects the rosters with the state machine, which knows them only as a `Projection`. */
 
 import type { Sliced } from '../../shared/base/slices.ts';
-import { processesLevel } from '../../shared/replicated/drains/processes.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
-import { refinedRostersLevel, serversLevel } from '../../state/registry/levels.ts';
 import type { RegistryLimits } from '../../state/registry/memories.ts';
 import type { Projection, ProjectionFactory, ProjectionHost } from '../../state/registry/projection.ts';
 import { RegistryState } from '../../state/registry/registry-state.ts';
 import type { RegistryCapture } from '../../state/registry/snapshot.ts';
-import { recalling } from './replay.ts';
+import { recalling } from './older-levels.ts';
 import { type ListedOf, type ReadonlyRosters, Rosters } from './rosters.ts';
 
 /** A state machine with its rosters, as a member runs it. */
@@ -30,21 +28,14 @@ export function restoringState(
 
 const createRosters: ProjectionFactory<ReadonlyRosters> = (host) => new RosterProjection(host);
 
-/** The rosters of the present, which read the catalog and the feature level of their state machine. */
+/** The rosters of the present, which read the catalog of their state machine. */
 class RosterProjection extends Rosters implements Projection {
   readonly #listedOf: ListedOf;
   readonly #guard: ProjectionHost['guard'];
 
-  constructor({ catalog, position, guard }: ProjectionHost) {
+  constructor({ catalog, guard }: ProjectionHost) {
     const listedOf: ListedOf = (service) => catalog.service(service)?.headers() ?? [];
-    super(
-      listedOf,
-      guard,
-      () => position.featureLevel >= refinedRostersLevel,
-      (service) => catalog.service(service)?.allServing(),
-      () => position.featureLevel >= serversLevel,
-      () => position.featureLevel >= processesLevel,
-    );
+    super(listedOf, guard, (service) => catalog.service(service)?.allServing());
     this.#listedOf = listedOf;
     this.#guard = guard;
   }

@@ -4,7 +4,7 @@ import type { InstanceHeader } from '../../shared/replicated/instance-header.ts'
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { isRemoval } from './observations.ts';
 import type { Vacancy } from './roster.ts';
-import { type ListedOf, Rosters } from './rosters.ts';
+import { Rosters } from './rosters.ts';
 
 /** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
 export class Replay {
@@ -34,27 +34,4 @@ export class Replay {
     this.rosters.pass(event.atMs);
     return this.rosters.take(event);
   }
-}
-
-/**
- * Returns the rosters of the services that have events, for a snapshot of a feature level that stores no rosters.
- * @param events the latest local events before the state that `listedOf` shows, with the oldest first
- */
-export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf, guard: ReportGuard): Sliced<Rosters> {
-  const initial = new Map<string, Map<string, InstanceHeader>>();
-  for (const { instance, previous } of events.toReversed()) {
-    if (slice.isOver()) yield;
-    const { name, id } = instance.registration;
-    const listed = initial.get(name) ?? new Map(Array.from(listedOf(name), (each) => [each.registration.id, each]));
-    initial.set(name, listed);
-    if (previous) listed.set(id, previous);
-    else listed.delete(id);
-  }
-  const replay = new Replay(guard);
-  for (const [name, listed] of initial) yield* replay.beginning(name, listed.values(), events[0]?.atMs ?? 0);
-  for (const event of events) {
-    if (slice.isOver()) yield;
-    replay.take(event);
-  }
-  return replay.rosters;
 }

@@ -5,7 +5,7 @@
  *
  * The reason is that the events do not show who replaces whom. A repair, a restart with a new id and a scale-out can all
  * look alike, so any rule that pairs instances must guess, and a wrong guess hides a failure or keeps an alarm. A count
- * needs fewer guesses, which `next.ts` lists. Where it is not what a person wants, `expect` states the number.
+ * needs fewer guesses. Where it is not what a person wants, `expect` states the number.
  *
  * Invariants: `serving` equals the number of serving instances in the catalog; an id is in at most one of `vacancies`,
  * `starters` and `notes`; a vacancy that was closed never opens again.
@@ -67,7 +67,7 @@ export class Roster {
   readonly unclaimed = new Places<Vacancy>();
   /** The instances that have not served yet, and that start in no vacancy. */
   readonly starters = new Places<RosterEntry>(measures);
-  /** The failures that have left no vacancy. They are only mentioned. */
+  /** The failures that have left no vacancy, which are only mentioned, and the drained instances without a vacancy. */
   readonly notes = new Places<RosterEntry>(measures);
   #failureSeries: readonly Series[] = [];
   #seriesBytes = 0;

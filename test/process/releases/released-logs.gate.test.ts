@@ -1,6 +1,7 @@
 /**
  * The log of a release must lead this build to the state that the release itself has saved in its backup. That state includes
- * the results of the commands and the rosters, so these tests fail if a rule of a released feature level changes.
+ * the results of the commands and the rosters, so these tests fail if a rule of a released feature level changes. The rules
+ * of the rosters follow no feature level, so a correction of them must list the services that it changes.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -15,6 +16,7 @@ import { ReadOnlyFiles } from '../../../src/consensus/storage/read-only-files.ts
 import { readSnapshot } from '../../../src/member/log/snapshot-keeper.ts';
 import { EventArchive } from '../../../src/projections/history/archive/event-archive.ts';
 import { isKept, isOmitted } from '../../../src/projections/history/omitted-events.ts';
+import type { StoredRoster } from '../../../src/projections/roster/stored-rosters.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import type { RegistryCapture } from '../../../src/state/registry/snapshot.ts';
@@ -47,7 +49,24 @@ async function replay(directory: string, lastIndex: number): Promise<RegistryCap
   return captureOf(state);
 }
 
-const linesOf = (capture: RegistryCapture): string[] => bytesOf(capture).toString().split('\n');
+/** In these services, a drained newcomer takes another vacancy than in 0.7.0. Their numbers must still be equal. */
+const correctedServices: readonly (string | undefined)[] = [
+  'succeeded-in-log',
+  'replaced-workers-in-log',
+  'renewed-workers-in-log',
+  'named-twice-in-log',
+];
+
+function linesOf(capture: RegistryCapture): string[] {
+  const rosters = capture.rosters.map((line) => {
+    if (capture.header.format !== 14 || !correctedServices.includes(line.service)) return line;
+    const { vacancies, notes: _notes, ...rest } = line as StoredRoster;
+    return { ...rest, vacancies: vacancies?.length };
+  });
+  return bytesOf({ ...capture, rosters })
+    .toString()
+    .split('\n');
+}
 
 /** Returns the state in the backup. A failure shows only the first line that differs, because a state has thousands. */
 async function expectReplay(directory: string, backup: string): Promise<RegistryCapture> {

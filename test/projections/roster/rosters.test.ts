@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { countText } from '../../../src/shared/model/verdict.ts';
+import { writeReason } from '../../../src/shared/replicated/causes/recorded-reasons.ts';
 import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { captureOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
@@ -162,14 +163,6 @@ test.each([false, true])('a release on a new host ends a crash loop after a scal
   expect(stage.verdict().state).toBe('up');
 });
 
-test('at level 13, the release of a peer ends a crash loop, as in 0.6.0', () => {
-  stage = new Stage({}, undefined, 13);
-  crashLoop();
-  stop('b');
-  release('b', 'host-b');
-  expect(stage.verdict().state).toBe('up');
-});
-
 test('a drained instance may be killed', () => {
   run('ab');
   stage.drain('web/a');
@@ -254,12 +247,6 @@ test.each(['web/b', 'web/c'])('a dead id raises no alarm if %s is drained before
   expect(stage.verdict().vacancies).toBeUndefined();
 });
 
-test('level 13 gives the vacancy to the dead id, as the members of 0.6.0 do', () => {
-  stage = new Stage({}, undefined, 13);
-  drainBesideDeadId('web/b');
-  expect(stage.verdict()).toMatchObject({ state: 'degraded', vacancies: [{ fate: 'unhealthy' }] });
-});
-
 test('a peer behind a load balancer raises the alarm if it falls silent after the drain of a replaced instance', () => {
   for (const id of 'ab') stage.start(`web/${id}`, { host: 'balancer' });
   stage.wait(day);
@@ -314,16 +301,12 @@ test('two dead ids at one address raise no alarm if the second one was drained a
   expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 2, vacancies: [{ instance: 'b' }] });
 });
 
-test.each([
-  [14, { state: 'up', serving: 13, failed: 0 }],
-  [13, { state: 'degraded', serving: 13, failed: 11 }],
-])('at level %i, a server that replaces a lost one on another host gives %o', (level, verdict) => {
-  stage = new Stage({}, undefined, level);
+test('a server that replaces a lost one on another host closes the vacancies of all its workers', () => {
   startWorkers('abcdefghijkl', 'lost');
   run('x');
   for (const id of 'abcdefghijkl') stage.crash(`web/${id}`);
   startWorkers('ABCDEFGHIJKL', 'new');
-  expect(stage.verdict()).toMatchObject(verdict);
+  expect(stage.verdict()).toMatchObject({ state: 'up', serving: 13, failed: 0 });
 });
 
 test('the successor of a killed worker does not repair another instance', () => {
@@ -332,4 +315,75 @@ test('the successor of a killed worker does not repair another instance', () => 
   stage.crash('web/x');
   startWorkers('c', 'host-a');
   expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'x' } });
+});
+
+test('a dead id gives its vacancy to a drained instance, although another failure came after the drain', () => {
+  run('abd');
+  stage.start('web/c', { host: 'host-a' });
+  stage.wait(2, 'web/a');
+  stage.drain('web/b');
+  stage.start('web/e', { host: 'host-d' });
+  stage.wait(2, 'web/a');
+  for (const id of 'da') stage.lapse(`web/${id}`);
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 3, vacancies: [{ instance: 'b' }] });
+});
+
+test('an instance that falls silent in a safe restart stays awaited beside an additional instance', () => {
+  for (const id of 'ab') stage.start(`web/${id}`, { host: 'balancer' });
+  stage.wait(day);
+  stage.start('web/c', { host: 'balancer' });
+  stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true });
+  stage.wait(5);
+  stage.lapse('web/a');
+  expect(stage.verdict().vacancies).toMatchObject([{ kind: 'awaited', instance: 'a' }]);
+});
+
+test('each worker that returns in a safe restart takes the vacancy of a stopped one', () => {
+  startWorkers('ab', 'host-a');
+  run('x');
+  stage.apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true, restart: true, run: { id: 'run' } });
+  stop('ab');
+  for (const id of 'cd') stage.start(`web/${id}`, { host: 'host-a', manifest_server: 'next' });
+  expect(stage.verdict()).toMatchObject({ state: 'up', vacancies: [{ fate: 'drained', count: 2 }] });
+});
+
+test('a new id that sends heartbeats keeps the place of the id that it replaces in a safe restart', () => {
+  const setRestart = (id: string, draining: boolean) =>
+    stage.apply({ type: 'set-maintenance', name: 'web', id, draining, restart: true, run: { id: 'run' } });
+  run('ab');
+  setRestart('a', true);
+  stage.start('web/c', { host: 'host-a' });
+  stage.stop('web/a', writeReason({ kind: 'replaced-by-new-id' }));
+  expect(stage.verdict()).toMatchObject({ serving: 1, served_before: 2 });
+  setRestart('c', false);
+  stage.crash('web/b');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 1, served_before: 2 });
+});
+
+test('the example of docs/internals/roster.md has the stated numbers', () => {
+  const expectRow = (serving: number, vacancies: readonly string[], surplus: number, usual: number, state: string) => {
+    const [roster] = stage.state.rosters.of('web');
+    expect({
+      serving: roster?.serving,
+      vacancies: roster?.vacancies.all().map(({ of, kind }) => `${of.id} ${kind}`),
+      surplus: roster?.surplus.length,
+      usual: roster?.usual,
+      state: stage.verdict().state,
+    }).toEqual({ serving, vacancies, surplus, usual, state });
+  };
+  run('abc');
+  stage.crash('web/a');
+  expectRow(2, ['a failure'], 0, 3, 'degraded');
+  stage.start('web/d', { host: 'host-d' });
+  expectRow(3, [], 0, 3, 'up');
+  stage.start('web/e', { host: 'host-b' });
+  expectRow(4, [], 1, 3, 'up');
+  stage.wait(2, 'web/b');
+  stage.drain('web/c');
+  expectRow(3, [], 0, 3, 'up');
+  stage.lapse('web/b');
+  expectRow(2, ['c planned'], 0, 3, 'up');
+  stop('c');
+  stage.wait(3_600);
+  expectRow(2, [], 0, 2, 'up');
 });

@@ -1,18 +1,31 @@
 /**
  * At the feature level of a release, this build must do exactly what that release does, because both run in one cluster
  * during an upgrade. Release 0.4.0 keeps each instance as objects, so its results are also the truth for the rows.
+ * Only the rosters may differ. Each release must read those of the other one, and one alignment must make them equal.
  */
 
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
+import {
+  emptyState,
+  type ProjectedState,
+  type restoringState,
+} from '../../../src/projections/roster/projected-state.ts';
+import { graceMs, lapseMs } from '../../../src/projections/roster/roster.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import type { Command, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
-import { columnsLevel, levelOf } from '../../../src/state/registry/levels.ts';
-import type { encodeCapture, RegistryCapture } from '../../../src/state/registry/snapshot.ts';
+import { levelOf } from '../../../src/state/registry/levels.ts';
+import {
+  type CaptureDecoder,
+  type encodeCapture,
+  type RegistryCapture,
+  replicatedPartOf,
+} from '../../../src/state/registry/snapshot.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../../harness/machine-driver.ts';
 import {
   checkOut,
@@ -38,7 +51,7 @@ const withFormat = (capture: RegistryCapture, format: number) => ({
   ...capture,
   header: { ...capture.header, format },
 });
-const columnsOf = (state: ProjectedState) => bytesOf(withFormat(captureOf(state), columnsLevel));
+const columnsOf = (state: ProjectedState) => bytesOf(withFormat(captureOf(state), levelFor.instanceColumns));
 
 /** Asks for each value of each listed instance. */
 function filtersFor({ catalog }: ProjectedState): InstanceFilter[] {
@@ -66,7 +79,9 @@ function answersOf({ catalog, storedBytes }: ProjectedState, filters: readonly I
 
 interface Release {
   readonly emptyState: () => ProjectedState;
+  readonly restoringState: typeof restoringState;
   readonly encodeCapture: typeof encodeCapture;
+  readonly CaptureDecoder: typeof CaptureDecoder;
 }
 
 async function importRelease(directory: string, level: number): Promise<Release> {
@@ -76,7 +91,11 @@ async function importRelease(directory: string, level: number): Promise<Release>
   }
   // The earlier releases have other folders, and their state creates its own rosters.
   const { RegistryState } = await load('registry/registry-state');
-  return { emptyState: () => new RegistryState(), ...(await load('registry/snapshot')) };
+  return {
+    emptyState: () => new RegistryState(),
+    restoringState: (capture: RegistryCapture) => RegistryState.restoring(capture),
+    ...(await load('registry/snapshot')),
+  };
 }
 
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
@@ -105,6 +124,59 @@ describe.each([
     compare(new RestartLog(seed), 400),
   );
 
+  /** Applies a random log to a state of each build, and calls `check` after every 50 entries at the released level. */
+  function runMixed(seed: number, check: (old: ProjectedState, own: ProjectedState, stamp: Stamp) => void): void {
+    const [log, old, own] = [new RandomLog(seed), released.emptyState(), emptyState()];
+    let checks = 0;
+    for (let entry = 1; entry <= 1_500; entry++) {
+      const bytes = atLevel(releasedLevel, log.next(own));
+      for (const state of [old, own]) state.apply(state.appliedIndex + 1, bytes);
+      if (entry % 50 !== 0 || own.position.featureLevel < releasedLevel) continue;
+      check(old, own, decodeCommand(bytes).stamp);
+      checks++;
+    }
+    expect(checks).toBeGreaterThan(10);
+  }
+
+  test.runIf(releasedLevel >= levelFor.storedRosters).each(seeds)(
+    'each build opens the rosters of the other one whole (seed %i)',
+    (seed) =>
+      runMixed(seed, (old, own) => {
+        const ofRelease = inOneGo(old.capturing());
+        const opened = stateOf(decodeCapture(Buffer.concat([...released.encodeCapture(ofRelease)])));
+        expect(plain(captureOf(opened).rosters)).toEqual(expect.arrayContaining(plain(ofRelease.rosters) as unknown[]));
+
+        const decoder = new released.CaptureDecoder();
+        decoder.push(bytesOf(captureOf(own)));
+        const { rosters } = inOneGo(inOneGo(released.restoringState(decoder.finish())).capturing());
+        expect(plain(rosters)).toEqual(expect.arrayContaining(plain(captureOf(own).rosters) as unknown[]));
+      }),
+  );
+
+  test.runIf(releasedLevel >= levelFor.rosterAlignment).each(seeds)(
+    'one alignment by either build makes the rosters equal, and time keeps them so (seed %i)',
+    (seed) => {
+      let rounds = 0;
+      runMixed(seed, (old, own, stamp) => {
+        const apply = (command: Command, laterMs: number) => {
+          const bytes = encodeCommand('', command, { ...stamp, wallMs: stamp.wallMs + laterMs });
+          for (const state of [old, own]) state.apply(state.appliedIndex + 1, bytes);
+        };
+        const expectEqual = () => expect(own.rostersAt(own.appliedIndex)).toEqual(old.rostersAt(old.appliedIndex));
+        // The members ignore an alignment from the very millisecond of an `expect`.
+        apply({ type: 'advance-clock' }, 1);
+        const alignment = (++rounds % 2 ? old : own).alignmentOf(0, 1);
+        expect(alignment).toMatchObject({ omitted: [] });
+        apply(alignment as Command, 1);
+        expectEqual();
+        for (const laterMs of rounds % 5 === 0 ? [graceMs, lapseMs] : []) {
+          apply({ type: 'advance-clock' }, laterMs);
+          expectEqual();
+        }
+      });
+    },
+  );
+
   function compare(log: RandomLog, entries: number): void {
     const [truth, steady] = [released.emptyState(), emptyState()];
     let restarted = emptyState();
@@ -114,8 +186,8 @@ describe.each([
       const expected = plain(truth.apply(index, bytes));
       for (const state of [steady, restarted]) expect(plain(state.apply(index, bytes))).toEqual(expected);
       if (index % (entries / 20) !== 0) continue;
-      const snapshot = Buffer.concat([...released.encodeCapture(inOneGo(truth.capturing()))]);
-      expect(bytesOf(captureOf(restarted)).toString()).toBe(snapshot.toString());
+      const snapshot = Buffer.concat([...released.encodeCapture(replicatedPartOf(inOneGo(truth.capturing())))]);
+      expect(bytesOf(replicatedPartOf(captureOf(restarted))).toString()).toBe(snapshot.toString());
       if (truth.position.featureLevel === releasedLevel) {
         const columns = columnsOf(restarted);
         expect(columns.toString()).toBe(columnsOf(steady).toString());

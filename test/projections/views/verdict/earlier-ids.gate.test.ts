@@ -3,7 +3,6 @@ import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { writeReason } from '../../../../src/shared/replicated/causes/recorded-reasons.ts';
 import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
-import { processesLevel } from '../../../../src/shared/replicated/drains/processes.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { Stage } from '../../roster/stage.ts';
@@ -71,8 +70,8 @@ class Programs extends Stage {
 }
 
 /** @param earlierIds their number on each host */
-function runPrograms(earlierIds: readonly number[], ageSeconds: number, featureLevel?: number): Programs {
-  const programs = new Programs({}, undefined, featureLevel);
+function runPrograms(earlierIds: readonly number[], ageSeconds: number): Programs {
+  const programs = new Programs();
   for (const host of earlierIds.keys()) programs.launch(host);
   programs.pass(3_600_000);
   for (const [host, count] of earlierIds.entries()) for (let id = 0; id < count; id++) programs.launch(host);
@@ -132,10 +131,4 @@ test.each(replacements)('one new id takes the place of all ids that it replaces:
         programs.launch(1, 'critical');
         expect(programs.verdict(), variant).toMatchObject({ state: 'degraded', serving: 1, served_before: 2 });
       }
-});
-
-test('below their feature level, each replaced id keeps its vacancy, as on a member of an earlier release', () => {
-  const programs = runPrograms([1, 0], 900, processesLevel - 1);
-  programs.replace(0, { isSafe: false, isNoticed: true, firstStatus: 'critical' }, 1);
-  expect(programs.verdict()).toMatchObject({ serving: 2, served_before: 3 });
 });
