@@ -213,7 +213,21 @@ export function dayOf(seed: number, pace = 1): Day {
     }
   }
 
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  /** Starts a process of a bad version, which replaces the processes in `old` and crashes after `lifeS`. */
+  function* startAndCrash(slot: Slot, old: readonly Process[], bad: string, lifeS: number, episode: string): Episode {
+    const process = start(slot, bad);
+    if (lifeS > 0) yield* ready(process, 5);
+    if (lifeS > 0) for (const each of old) end(each, 'stop');
+    spawn(
+      (function* () {
+        yield lifeS + 3;
+        if (!process.isAlive) return;
+        crash(process);
+        harm(slot, episode, lifeS === 0 && !reportsCrashes ? startS : noticeS);
+      })(),
+    );
+  }
+
   function* badRelease(kind: 'crashes' | 'never ready' | 'never registers'): Episode {
     const [episode, bad, isStartFirst] = [
       `release that ${kind}`.replace('never ready', 'never gets ready'),
@@ -231,19 +245,7 @@ export function dayOf(seed: number, pace = 1): Day {
       else if (kind === 'never ready') {
         start(slot, bad);
         harm(slot, episode, startS);
-      } else {
-        const process = start(slot, bad);
-        if (lifeS > 0) yield* ready(process, 5);
-        if (lifeS > 0) for (const each of old) end(each, 'stop');
-        spawn(
-          (function* () {
-            yield lifeS + 3;
-            if (!process.isAlive) return;
-            crash(process);
-            harm(slot, episode, lifeS === 0 && !reportsCrashes ? startS : noticeS);
-          })(),
-        );
-      }
+      } else yield* startAndCrash(slot, old, bad, lifeS, episode);
       yield spread(5, 60);
     }
     yield spread(300, 3000);
