@@ -2,6 +2,7 @@
 
 import { groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
@@ -16,7 +17,7 @@ import {
   withRole,
 } from '../verdict/call-texts.ts';
 import { beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
-import { counted, listOf, timeOf } from '../why/sentences.ts';
+import { counted, listOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
@@ -94,14 +95,14 @@ function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[
   const hasAlarm = own.some(({ role }) => role === 'fails' || role === 'disputed');
   const fact = factOfSomeCalls(scene, scene.service, all, hasAlarm);
   const host = sharedHostOf(scene.catalog, own, 'fails_some');
-  return [host ? { ...fact, host: host.name, text: `${fact.text} ${host.text}` } : fact];
+  return [host ? { ...fact, host: host.name, ...phrase`${fact} ${host.text}` } : fact];
 }
 
 /** @param hasAlarm whether other calls raise an alarm. The beginning can then be theirs, so the text does not state it. */
 function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlarm: boolean): FoundFact {
   const { calls, service, catalog } = scene;
   const atMs = beginningOf(calls, failing, 'some');
-  const opening = hasAlarm ? 'Further calls fail' : `Some calls have been failing since ${timeOf(atMs)}`;
+  const opening = hasAlarm ? 'Further calls fail' : phrase`Some calls have been failing since ${timeOf(atMs)}`;
   // Rare failures hit other instances in each report, so their share includes the calls to the working instances.
   const all = [...failing, ...findWorkingCalls(scene, failing)];
   const labels = called === service ? listOf(labelsOf(catalog, failing)) : '';
@@ -110,7 +111,7 @@ function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlar
       ? describeShare(catalog, all, labels)
       : `${describeShare(catalog, all, nameOfCalled(scene, called, all))}${labels && ` at ${labels}`}`;
   const counts = { ...aboutCalls(failing), calls: sumOf(all, 'calls') };
-  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, text: `${opening}: ${share}.`, ...counts };
+  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, ...phrase`${opening}: ${share}.`, ...counts };
 }
 
 /** A silent instance that still accepts connections hangs, while one on a dead host accepts none. */
@@ -128,8 +129,10 @@ function* findingTimeouts({ calls, service, catalog }: Scene, ofInstances: reado
   }
   const labels = labelsOf(catalog, all);
   const atMs = all.reduce((latest, each) => Math.max(latest, each.atMs), 0);
-  const text = `By ${timeOf(atMs)}, ${describeShare(catalog, all, listOf(labels))} on an open connection.`;
-  return labels[0] ? [{ kind: 'calls', seen: 'past_calls', subject: labels[0], atMs, text, ...aboutCalls(all) }] : [];
+  const words = phrase`By ${timeOf(atMs)}, ${describeShare(catalog, all, listOf(labels))} on an open connection.`;
+  return labels[0]
+    ? [{ kind: 'calls', seen: 'past_calls', subject: labels[0], atMs, ...words, ...aboutCalls(all) }]
+    : [];
 }
 
 /** The failing calls of each called service lead on to the next one. */
