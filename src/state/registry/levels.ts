@@ -54,11 +54,3 @@ export function checkLevel(level: number, supported: number): void {
       'other members run, and start this member again. It keeps its data.',
   );
 }
-
-// These names remain only until their last users ask for a capability.
-export const rostersLevel = levelFor.storedRosters;
-export const columnsLevel = levelFor.instanceColumns;
-export const refinedRostersLevel = levelFor.rosterAlignment;
-export const serversLevel = levelFor.servers;
-export const locksLevel = levelFor.locks;
-export const checksLevel = levelFor.checks;

@@ -53,10 +53,9 @@ export interface Projection {
   hasChangedAfter(service: string, revision: number): boolean;
 }
 
-/** What a projection may read of its state machine. These are live objects, which change as entries are applied. */
+/** What a projection may read of its state machine. The catalog is a live object, which changes as entries are applied. */
 export interface ProjectionHost {
   readonly catalog: ReadonlyCatalog;
-  readonly position: { readonly featureLevel: number };
   /** Takes the errors of the projection. */
   readonly guard: ReportGuard;
 }

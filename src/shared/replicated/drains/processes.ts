@@ -14,9 +14,6 @@ import type { InstanceRecord, Registration } from '../records.ts';
 import { addressOf, siteOf } from './addresses.ts';
 import { type Listed, locatedOf, serverOf } from './servers.ts';
 
-/** This feature level makes the ids of one process count once and drain together. */
-export const processesLevel = 15;
-
 type Described = Registration | InstanceRecord;
 
 /** What shows that a process runs: the node that has registered it, and the targets of its checks. */
