@@ -24,25 +24,26 @@ export function watchEvents(
 ): Watcher {
   let last = from;
   let isOpened = false;
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  const readStream = async (url: string | undefined): Promise<void> => {
+    const query = new URLSearchParams();
+    for (const [name, value] of Object.entries(received.part)) query.set(name, value);
+    if (last === null) query.set('initial', 'true');
+    else if (resumesBy === 'parameter') query.set('from', String(last));
+    const headers: Record<string, string> =
+      resumesBy === 'header' && last !== null ? { 'last-event-id': String(last) } : {};
+    const stream = await openEvents(`${url}/v1/watch?${query}`, signal, headers);
+    if (stream.status !== 200) return;
+    if (isOpened) received.reconnected();
+    isOpened = true;
+    for await (const { event, id, data } of stream.events) {
+      last = id ?? last;
+      received.take(event, id, data);
+    }
+  };
   const run = async () => {
     for (let turn = 0; !signal.aborted; turn++) {
-      const query = new URLSearchParams();
-      for (const [name, value] of Object.entries(received.part)) query.set(name, value);
-      if (last === null) query.set('initial', 'true');
-      else if (resumesBy === 'parameter') query.set('from', String(last));
-      const headers: Record<string, string> =
-        resumesBy === 'header' && last !== null ? { 'last-event-id': String(last) } : {};
       try {
-        const stream = await openEvents(`${urls[turn % urls.length]}/v1/watch?${query}`, signal, headers);
-        if (stream.status === 200) {
-          if (isOpened) received.reconnected();
-          isOpened = true;
-          for await (const { event, id, data } of stream.events) {
-            last = id ?? last;
-            received.take(event, id, data);
-          }
-        }
+        await readStream(urls[turn % urls.length]);
       } catch {
         // The connection broke. The next member has the same history.
       }
