@@ -9,6 +9,7 @@ describeInBrowser('the causes in the web UI', () => {
     await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.locator('.why.lasting', { hasText: 'exit code 7' }).waitFor();
+    await page.locator('.why tr', { hasText: 'billing-1 crashed with exit code 7' }).waitFor();
     await expectAccessible(page);
     if (instance) await registry.register(instance);
     await headline(page, 'billing is up.').waitFor();

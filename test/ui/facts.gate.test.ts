@@ -3,10 +3,8 @@ import type { ServiceFact } from '../../src/shared/model/causes/service-facts.ts
 import type { Problem } from '../../src/shared/model/overview.ts';
 import type { Verdict } from '../../src/shared/model/verdict.ts';
 import { rowFactsOf } from '../../src/ui/pages/overview/row-facts.ts';
-import { linesOf } from '../../src/ui/pages/service/why-lines.ts';
 
 const verdict: Verdict = { state: 'degraded', needs_attention: true, serving: 1, failed: 1, served_before: 2 };
-const explanation = { service: 'web', verdict, facts: [], affected: [] };
 const rows = { services: new Set(['db']), nodes: new Set(['h1']) };
 
 const facts: readonly ServiceFact[] = [
@@ -15,15 +13,6 @@ const facts: readonly ServiceFact[] = [
   { kind: 'dependency', subject: 'mail', text: 'mail has just failed.' },
   { kind: 'advice', subject: 'web', text: 'Run expect.' },
 ];
-const texts = facts.map(({ text }) => text);
-
-it('gives each fact a line on the page of a service, without the verdict and the advice', () => {
-  const summary = ['web is partly down.', ...texts.slice(0, 3), 'The cause is db.', texts[3]].join(' ');
-  expect(linesOf({ ...explanation, summary, current_facts: facts })).toEqual([
-    ...texts.slice(0, 3),
-    'The cause is db.',
-  ]);
-});
 
 it('refers to the other rows of the overview instead of repeating them', () => {
   const { own, elsewhere } = rowFactsOf({ service: 'web', verdict, facts } as Problem, rows);
@@ -31,8 +20,6 @@ it('refers to the other rows of the overview instead of repeating them', () => {
 });
 
 it('keeps the cause if a member of an earlier release sends no facts', () => {
-  const summary = 'web is partly down, because web-2 crashed. Now 1 instance serves.';
-  expect(linesOf({ ...explanation, summary })).toEqual([summary]);
   const failure = { kind: 'crash', instance: 'web-2', reason: 'exit code 7' } as const;
   const { own } = rowFactsOf({ service: 'web', verdict: { ...verdict, failure } } as Problem, rows);
   expect(own.map(({ text }) => text)).toEqual(['web-2 crashed (exit code 7).']);

@@ -34,7 +34,6 @@ export interface ChangeGroup {
  * @param events the events, latest first
  * @param combines if false, each change is a group of its own
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* groupingChanges(
   events: readonly RegistryEvent[],
   combines: boolean,
@@ -42,21 +41,10 @@ export function* groupingChanges(
 ): Sliced<readonly ChangeGroup[]> {
   const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
-  const rollouts = new Rollouts();
-  const restarts = new RestartSteps();
-  const nodeDrains = combines ? yield* findingNodeDrains(events) : undefined;
-  // A list with a preview shows the environment of each change, so its groups must not span several.
-  const showsEnvironments = combines && events.some((event) => isPreview(environmentOf(event)));
+  const classify = combines ? yield* preparingClassifier(events) : undefined;
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
-    const ofNode = nodeDrains?.size ? nodeDrains.get(drainKeyOf(event)) : undefined;
-    const step = combines ? restarts.numberOf(event) : 0;
-    const place = showsEnvironments ? environmentOf(event) : '';
-    const kind = ofNode
-      ? String(ofNode.revision)
-      : combines
-        ? `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${place}`
-        : '';
+    const { kind = '', ofNode } = classify?.(event) ?? {};
     const { name, id } = event.instance.registration;
     const key = ofNode ? `${name}/${id}` : id;
     const group = byKind.get(kind);
@@ -74,6 +62,25 @@ export function* groupingChanges(
     if (combines) byKind.set(kind, begun);
   }
   return groups;
+}
+
+/** Returns the key that equal changes share, and the change of the node if the event is part of a node's drain. */
+type Classifier = (event: RegistryEvent) => { readonly kind: string; readonly ofNode?: RegistryEvent };
+
+/** The result must get each of the events once, latest first. */
+function* preparingClassifier(events: readonly RegistryEvent[]): Sliced<Classifier> {
+  const [rollouts, restarts] = [new Rollouts(), new RestartSteps()];
+  const nodeDrains = yield* findingNodeDrains(events);
+  // A list with a preview shows the environment of each change, so its groups must not span several.
+  const showsEnvironments = events.some((event) => isPreview(environmentOf(event)));
+  return (event) => {
+    const step = restarts.numberOf(event);
+    const ofNode = nodeDrains.size > 0 ? nodeDrains.get(drainKeyOf(event)) : undefined;
+    if (ofNode) return { kind: String(ofNode.revision), ofNode };
+    return {
+      kind: `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${showsEnvironments ? environmentOf(event) : ''}`,
+    };
+  };
 }
 
 /** Finds the events that drain or undrain the own instance of a node, by their `drainKeyOf`. */

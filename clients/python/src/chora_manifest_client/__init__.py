@@ -6,7 +6,7 @@
 
 from ._version import __version__
 from .cached_registry import CachedRegistry
-from .causes import ClusterEvent, Expectation, Explanation, Fact, Leadership
+from .causes import ClusterEvent, Expectation, Explanation, Fact, Leadership, RecordedChange, Statement
 from .client import ManifestClient
 from .drain_records import NodeMaintenance, RestartRun, Shortfall, UncountedInstance
 from .errors import (
@@ -111,6 +111,7 @@ __all__ = [
     "PastChange",
     "Problem",
     "RateLimitError",
+    "RecordedChange",
     "RegisteredInstance",
     "RelatedService",
     "RestartRun",
@@ -123,6 +124,7 @@ __all__ = [
     "ServiceRecord",
     "ServiceSummary",
     "Shortfall",
+    "Statement",
     "Status",
     "StrictCheck",
     "Term",

@@ -99,6 +99,8 @@ class ServiceFact(_ServiceFactBase, total=False):
     host: str
     #: When an outage ended.
     until: str
+    #: The text in pieces with a ``kind``, such as ``words`` or ``time``, and a ``text``. Absent if it has only words.
+    parts: List[Dict[str, str]]
 
 
 class Expectation(TypedDict):
@@ -161,6 +163,48 @@ class Fact(_FactBase, total=False):
     actor: str
 
 
+class _RecordedChangeBase(TypedDict):
+    #: When the first of the equal changes happened.
+    at: str
+    #: Such as ``release``, ``restart`` or ``stop``. A later release can add kinds.
+    kind: str
+    #: What has changed, for people: a service, a node or the registry.
+    subject: str
+    #: The change in a few words. It can contain text from clients, such as the output of a check.
+    text: str
+
+
+class RecordedChange(_RecordedChangeBase, total=False):
+    """One row in the table of changes. It stands for all equal changes of one subject, and claims no cause."""
+
+    #: When the last of the changes happened. The key is absent if that is ``at`` too.
+    until: str
+    #: The service, or at most 20 nodes, that have changed. Both keys are absent for the registry itself.
+    service: str
+    nodes: List[str]
+    #: The ids of at most 20 instances that have changed, and the number of all.
+    instances: List[str]
+    instances_total: int
+    #: The version, the environment or the address before and after the change, if all the instances share it.
+    before: str
+    after: str
+    #: At most 20 of those who requested the changes.
+    actors: List[str]
+
+
+class _StatementBase(TypedDict):
+    #: ``verdict``, ``fact``, ``history`` or ``advice``. A later release can add kinds.
+    kind: str
+    text: str
+
+
+class Statement(_StatementBase, total=False):
+    """One part of the summary of an explanation."""
+
+    #: The text in pieces with a ``kind``, such as ``words`` or ``time``, and a ``text``. Absent if it has only words.
+    parts: List[Dict[str, str]]
+
+
 class _LeadershipBase(TypedDict):
     #: The same facts in sentences, with the reason of the last change.
     text: str
@@ -177,6 +221,8 @@ class Leadership(_LeadershipBase, total=False):
     leader_token: int
     #: When the instance was elected, or when the last leader lost its place. It is absent if the history lacks that change.
     since: str
+    #: The text in pieces with a ``kind``, such as ``words`` or ``time``, and a ``text``. Absent if it has only words.
+    parts: List[Dict[str, str]]
 
 
 class _ExplanationBase(TypedDict):
@@ -212,3 +258,9 @@ class Explanation(_ExplanationBase, total=False):
     verdict: Verdict
     #: The current facts, which the summary states too. The key is absent without any, and for an earlier time.
     current_facts: List[ServiceFact]
+    #: At most ten changes from shortly before and during the problem, oldest first. The key is absent without any.
+    changes: List[RecordedChange]
+    #: If ``changes`` may lack some changes, the history has all of them from this time on.
+    more_changes_since: str
+    #: The parts of the summary in their order. Members of earlier releases omit the key.
+    statements: List[Statement]

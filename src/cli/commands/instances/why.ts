@@ -1,4 +1,6 @@
-import type { Explanation, Fact } from '../../../shared/model/causes/explanation.ts';
+import { formatDuration, formatList, formatLocalTime } from '../../../shared/base/text/formats.ts';
+import { joinPhrases, writeLocally } from '../../../shared/base/text/phrases.ts';
+import { type Explanation, listRows, type ShownRow } from '../../../shared/model/causes/explanation.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
@@ -6,17 +8,7 @@ import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import {
-  type Column,
-  localTime,
-  paint,
-  printable,
-  renderData,
-  renderDuration,
-  renderTable,
-  withLocalTimes,
-  wrap,
-} from '../../terminal/output.ts';
+import { type Column, paint, printable, renderData, renderTable, wrap } from '../../terminal/output.ts';
 
 interface WhyFlags extends ConnectionFlags {
   readonly at?: string;
@@ -24,10 +16,13 @@ interface WhyFlags extends ConnectionFlags {
   readonly stale?: boolean;
 }
 
-const columns: readonly Column<Fact>[] = [
-  { title: 'TIME', value: ({ at }) => localTime(at) },
-  { title: 'KIND', value: ({ kind }) => kind, colour: ({ kind }) => (kind === 'evidence' ? 'red' : null) },
-  { title: 'WHAT HAPPENED', value: factText },
+const showTime = (time: string): string => formatLocalTime(time, Date.now());
+
+const columns: readonly Column<ShownRow>[] = [
+  { title: 'TIME', value: ({ at, until = at }) => [...new Set([at, until].map(showTime))].join('–') },
+  { title: 'SUBJECT', value: ({ subject }) => subject },
+  { title: 'BY', value: ({ actors = [] }) => formatList(actors, { most: 1 }) },
+  { title: 'CHANGE', value: ({ text }) => text },
 ];
 
 export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
@@ -36,8 +31,8 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
     .argument('<NAME>', 'name of the service')
     .summary('explain why a service is down, or was down')
     .description(
-      'Explains the current or latest outage of a service: when it began, the first evidence, what changed shortly before, ' +
-        'and which services were affected. For a service with candidates, it also says which instance leads. ' +
+      'Explains the current or latest outage of a service: when it began, the first evidence, a table of what changed ' +
+        'shortly before and during the problem, and which services were affected. For a service with candidates, it also says which instance leads. ' +
         'It states first what the history has recorded, and calls a guess likely. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
@@ -69,25 +64,22 @@ async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> 
   io.write((await renderData(explanation, flags.output)) ?? render(explanation, io));
 }
 
-function render({ summary, began_at, ended_at, facts, affected, leaders = [] }: Explanation, io: CommandIo): string {
-  const width = widthOf(io);
-  const lasted = began_at && ended_at ? renderDuration((Date.parse(ended_at) - Date.parse(began_at)) / 1_000) : '';
+function render(explanation: Explanation, io: CommandIo): string {
+  const { summary, statements, began_at, ended_at, affected, leaders = [], more_changes_since: since } = explanation;
+  const [width, rows] = [widthOf(io), listRows(explanation)];
+  const lasted =
+    began_at && ended_at && formatDuration((Date.parse(ended_at) - Date.parse(began_at)) / 1_000, 'compact');
   const details = [
-    ['Began:', began_at && localTime(began_at)],
-    ['Ended:', ended_at && `${localTime(ended_at)}${lasted && `, after ${lasted}`}`],
+    ['Began:', began_at && showTime(began_at)],
+    ['Ended:', ended_at && `${showTime(ended_at)}${lasted ? `, after ${lasted}` : ''}`],
     ['Affected:', affected.join(', ')],
-    ...leaders.map(({ text }) => ['Leader:', withLocalTimes(text)]),
+    ...leaders.map((leader) => ['Leader:', writeLocally(leader)]),
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
-  const headline = withLocalTimes(summary);
   const paragraphs = [
-    paint(wrap(printable(headline), 0, width), 'bold', io.colour),
+    paint(wrap(printable(writeLocally(joinPhrases(statements ?? [summary]))), 0, width), 'bold', io.colour),
     details.join('\n'),
-    facts.length === 0 ? '' : renderTable(columns, facts, io.colour, width),
+    rows.length > 0 && renderTable(columns, rows, io.colour, width),
+    since && `More changes: chora-manifest history --since "${formatLocalTime(since)}"`,
   ];
   return `${paragraphs.filter(Boolean).join('\n\n')}\n`;
-}
-
-/** Adds the actor, unless the sentence already names the actor. */
-function factText({ text, actor }: Fact): string {
-  return `${withLocalTimes(text)}${!actor || text.includes(actor) ? '' : ` (by ${actor})`}`;
 }

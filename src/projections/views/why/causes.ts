@@ -1,3 +1,4 @@
+import { type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import type { Cause } from '../../../shared/model/causes/explanation.ts';
 import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { listOwnChecks } from '../../../shared/model/checks/not-checked.ts';
@@ -7,7 +8,7 @@ import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
-import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
+import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf } from './sentences.ts';
 import { massSilenceAround } from './shared-silence.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
@@ -25,7 +26,7 @@ const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
 export interface OwnCause {
   readonly cause: Cause | undefined;
   /** What was recorded, as a clause that can follow "because". */
-  readonly clause: string;
+  readonly clause: Wording;
   /** The period in which the heartbeats stopped, if the registry could not accept them then. */
   readonly gap?: ClusterEvent | undefined;
   /** Heartbeats that were refused while the instance seemed silent. */
@@ -68,7 +69,7 @@ function findCause({ kind, event, instance }: Loss): Cause | undefined {
 }
 
 /** Describes what was recorded about instances and their node, without a guess. */
-export function ownClauseOf(loss: Loss, refusals: Refusals, labels?: string[]): string {
+export function ownClauseOf(loss: Loss, refusals: Refusals, labels?: string[]): Wording {
   const refusal = refusalOf(loss, refusals);
   if (refusal) return refusalClauseOf(refusal, loss.instance);
   return loss.kind === 'restart' && loss.event
@@ -81,13 +82,13 @@ export function refusalOf({ kind, instance, event, removal }: Loss, refusals: Re
   return kind === 'restart' && removal?.type === 'expired' ? refusals.of(instance, removal.atMs) : undefined;
 }
 
-function restartClauseOf(loss: Loss, labels?: string[]): string {
+function restartClauseOf(loss: Loss, labels?: string[]): Phrase {
   const { event, removal, instance } = loss;
   const restart = registryClauseOf(event);
-  if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss, labels)}`;
+  if (removal?.type !== 'expired') return phrase`${restart}, and ${clauseOf(loss, labels)}`;
   const { source } = instance.registration;
-  if (source !== undefined) return `${restart}, and the source ${source} was not renewed after that`;
-  return `${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;
+  if (source !== undefined) return phrase`${restart}, and the source ${source} was not renewed after that`;
+  return phrase`${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;
 }
 
 /** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
@@ -100,10 +101,10 @@ export function isGap({ type, since }: ClusterEvent): boolean {
   return since !== undefined && (type === 'no_leader' || type === 'restarted' || type === 'restored');
 }
 
-export function gapClauseOf({ type, at, since = at }: ClusterEvent): string {
+export function gapClauseOf({ type, at, since = at }: ClusterEvent): Phrase {
   const others = type === 'restored' ? 'was restored from a backup, and lost the time' : 'was down';
   const state = type === 'no_leader' ? 'had no leader' : others;
-  return `the registry ${state} from ${timeOf(Date.parse(since))} to ${timeOf(Date.parse(at))}`;
+  return phrase`the registry ${state} from ${timeOf(Date.parse(since))} to ${timeOf(Date.parse(at))}`;
 }
 
 /** Returns whether the heartbeats of an instance ended just when the registry could not accept them. */

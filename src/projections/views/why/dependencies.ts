@@ -11,7 +11,7 @@ import type { Copies } from '../../../state/registry/sources/copies.ts';
 import type { FailingLink } from '../facts/calls.ts';
 import type { CallTrail } from './call-trail.ts';
 import type { ReadBudget } from './event-reader.ts';
-import { investigate, noticeMs, type Sources } from './investigation.ts';
+import { type Inquiry, investigate, noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf, probedMsOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { shortlyMs } from './timeline.ts';
@@ -32,8 +32,6 @@ export interface Trouble {
   readonly earliestMs: number;
   readonly latestMs: number;
   readonly loss?: Loss | undefined;
-  /** True if the trouble can have begun at any earlier time, because nobody may have called. */
-  readonly mayBeOlder?: boolean;
 }
 
 /** A dependency that failed before the service that needs it. It has an outage, or else the calls to it fail. */
@@ -51,8 +49,13 @@ export interface DependencySearch extends Sources {
   readonly copies: Pick<Copies, 'all'>;
   /** What callers have reported. It is absent if the trouble is over. */
   readonly trail?: CallTrail | undefined;
-  /** The search adds the dependencies that had failed here while a peer region served them, each with that region. */
-  readonly servedAbroad: Map<string, string>;
+  /** The search adds the dependencies that were down, but had failed too early to be a likely cause. */
+  readonly earlier: Map<string, EarlierFailure>;
+}
+
+export interface EarlierFailure {
+  readonly failedMs: number;
+  readonly trouble: Trouble;
 }
 
 interface Path extends Pick<FailedDependency, 'service' | 'through'> {
@@ -84,7 +87,7 @@ export async function findFailedDependencies(
 /** A drain or a clean stop is somebody's decision, which no dependency explains. */
 export function troubleOfOutage({ loss }: Outage): Trouble | undefined {
   if (!isFailureKind(loss.kind) || !loss.event) return undefined;
-  return { instance: loss.instance, earliestMs: earliestMsOf(loss), latestMs: latestMsOf(loss), loss };
+  return { instance: loss.instance, earliestMs: probedMsOf(loss), latestMs: latestMsOf(loss), loss };
 }
 
 /** A call that got no connection has not reached the program, so no dependency explains its failure. */
@@ -99,7 +102,6 @@ export function troubleOfCalls(
 }
 
 /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function findFailedBefore(
   sources: DependencySearch,
   trouble: Trouble,
@@ -107,7 +109,7 @@ async function findFailedBefore(
   nowMs: number,
   budget: ReadBudget,
 ): Promise<FailedDependency | undefined> {
-  const { catalog, reader } = sources;
+  const { reader } = sources;
   let level = await reader.run(findingPaths(sources, trouble, trouble.instance, []));
   if (level.length === 0) return undefined;
   const atMs = trouble.latestMs;
@@ -116,28 +118,8 @@ async function findFailedBefore(
   const times = { atMs, nowMs, fromMs: atMs - lookBackMs, untilMs: atMs + noticeMs };
   const inquiry = { ...times, budget, revision, environment, isForDependent: true };
   const examined = new Set(visited);
-  // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
-  // explains the trouble, those of a later rank need not be read.
-  const rankOf = ({ service, link }: Path) => (link ? 0 : countUp(catalog.service(service), environment) ? 2 : 1);
   while (level.length > 0) {
-    const next: Path[] = [];
-    let first: (FailedDependency & { readonly rank: number }) | undefined;
-    for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
-      const [{ service, through, link }, rank] = [path, rankOf(path)];
-      if (examined.has(service) || examined.size > maxDependencies) continue;
-      if (first && first.rank < rank) break;
-      examined.add(service);
-      const { outage, timeline } = await investigate(sources, { ...inquiry, service });
-      if (outage && explains(outage, trouble) && !(link && outage.end)) {
-        const region = await reader.run(findingServingRegion(sources, service, environment, atMs));
-        if (region !== undefined) sources.servedAbroad.set(service, region);
-        else if (!first?.outage || cameFirst(outage.loss, first.outage.loss))
-          first = { service, through, outage, rank };
-      } else if (link && !first?.outage && link.sinceMs < (first?.link.sinceMs ?? Infinity))
-        first = { service, through, link, rank };
-      if (timeline.latest && next.length < 10 * maxDependencies)
-        next.push(...(await reader.run(findingPaths(sources, trouble, timeline.latest, [...through, service]))));
-    }
+    const { first, next } = await searchLevel(sources, trouble, inquiry, level, examined);
     if (first) {
       for (const service of [...first.through, first.service]) visited.add(service);
       return first;
@@ -145,6 +127,56 @@ async function findFailedBefore(
     level = next;
   }
   return undefined;
+}
+
+/** Returns the dependency of one level that failed first, and the paths of the next level. */
+async function searchLevel(
+  sources: DependencySearch,
+  trouble: Trouble,
+  inquiry: Omit<Inquiry, 'service'>,
+  level: readonly Path[],
+  examined: Set<string>,
+): Promise<{ first: FailedDependency | undefined; next: Path[] }> {
+  const { catalog, reader } = sources;
+  // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
+  // explains the trouble, those of a later rank need not be read.
+  const rankOf = ({ service, link }: Path) =>
+    link ? 0 : countUp(catalog.service(service), inquiry.environment) ? 2 : 1;
+  const next: Path[] = [];
+  let first: (FailedDependency & { readonly rank: number }) | undefined;
+  for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
+    const [{ service, through }, rank] = [path, rankOf(path)];
+    if (examined.has(service) || examined.size > maxDependencies) continue;
+    if (first && first.rank < rank) break;
+    examined.add(service);
+    const { outage, timeline } = await investigate(sources, { ...inquiry, service });
+    const found = await reader.run(judgingPath(sources, trouble, path, outage));
+    if (found && (!first || isBetterCause(found, first))) first = { ...found, rank };
+    if (timeline.latest && next.length < 10 * maxDependencies)
+      next.push(...(await reader.run(findingPaths(sources, trouble, timeline.latest, [...through, service]))));
+  }
+  return { first, next };
+}
+
+/** Returns the failure of a dependency if it can explain the trouble. A dependency that a peer region served cannot. */
+function* judgingPath(
+  sources: DependencySearch,
+  trouble: Trouble,
+  { service, through, link }: Path,
+  outage: Outage | undefined,
+): Sliced<FailedDependency | undefined> {
+  if (!outage || !precedes(outage, trouble) || (link && outage.end)) return link && { service, through, link };
+  if (yield* findingServingCopy(sources, service, trouble)) return undefined;
+  const failedMs = latestMsOf(outage.loop?.latest ?? outage.loss);
+  if (followsShortly(trouble, failedMs)) return { service, through, outage };
+  if (Number.isFinite(failedMs)) sources.earlier.set(service, { failedMs, trouble });
+  return link && { service, through, link };
+}
+
+/** An outage says more than failing calls. Of two equal failures, the earlier one is the better cause. */
+function isBetterCause(one: FailedDependency, other: FailedDependency): boolean {
+  if (one.outage) return !other.outage || cameFirst(one.outage.loss, other.outage.loss);
+  return !other.outage && one.link.sinceMs < other.link.sinceMs;
 }
 
 /** The instances of a preview count only for a caller in that preview. */
@@ -178,16 +210,15 @@ export function dependenciesOf(instance: InstanceHeader | undefined): readonly s
   return instance?.registration.metadata.dependencies ?? [];
 }
 
-/** A dependency is no cause if it failed later, or if the instance had long been running without it. */
-function explains(outage: Outage, trouble: Trouble): boolean {
+/** Returns whether a dependency may have been wholly down when the trouble began. */
+function precedes(outage: Outage, trouble: Trouble): boolean {
   const { loss, latestMs } = trouble;
   const isFirst = loss ? cameFirst(outage.loss, loss) : earliestMsOf(outage.loss) <= latestMs;
   const mayBeFirst = isFirst || (outage.loss.kind === 'check' && probedMsOf(outage.loss) < latestMs);
-  if (outage.isPartial || isPassing(outage.loss) || !mayBeFirst || (trouble.mayBeOlder && outage.end)) return false;
-  return followsShortly(trouble, latestMsOf(outage.loop?.latest ?? outage.loss));
+  return mayBeFirst && !outage.isPartial && !isPassing(outage.loss);
 }
 
-/** The same for failing calls. Each caller reports at its own moment, so their first reports can arrive in any order. */
+/** Each caller reports at its own moment, so their first reports can arrive in any order. */
 function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): boolean {
   const slackMs = callReports.some(({ failure }) => failure === 'timeout') ? timeoutSlackMs : currentMs;
   // A crash has an exact time, so only the report can be late.
@@ -195,28 +226,29 @@ function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): bool
   return sinceMs <= trouble.latestMs + lateMs && followsShortly(trouble, sinceMs);
 }
 
-function followsShortly({ loss, earliestMs, mayBeOlder }: Trouble, failedMs: number): boolean {
-  if (mayBeOlder) return true;
-  // A new instance may need a dependency that has long been down. For a new version, the release is the likelier cause.
-  const startMs = !loss || loss.release ? 0 : loss.instance.registeredAtMs;
-  return earliestMs - Math.max(failedMs, startMs) <= shortlyMs;
+/** A dependency is no likely cause if the instance went on working without it for longer than about two reports. */
+function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolean {
+  // A new instance may need a dependency that has long been down. For a new version, the release is then the likelier cause.
+  const startMs = Math.max(loss?.instance.registeredAtMs ?? 0, loss?.release?.event.atMs ?? 0);
+  const isOfRelease = loss?.release !== undefined && startMs - failedMs > shortlyMs;
+  return !isOfRelease && earliestMs - Math.max(failedMs, startMs) <= currentMs;
 }
 
-/** Returns a peer region whose copy of a service serves an environment, and was already there at a time. */
-function* findingServingRegion(
+/** Returns whether a peer region's copy of a service serves the troubled instance, and was there when the trouble began. */
+function* findingServingCopy(
   { copies }: DependencySearch,
   service: string,
-  caller: Environment | undefined,
-  atMs: number,
-): Sliced<string | undefined> {
-  for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
+  { instance, latestMs }: Trouble,
+): Sliced<boolean> {
+  const caller = instance.registration.metadata.environment;
+  for (const [, catalog] of [...copies.all()]) {
     const copied = catalog.service(service);
     for (const copy of copied?.headers() ?? []) {
       const isUsed =
         !caller || isReached(copy.registration.metadata.environment, caller, (step) => !!copied?.sizeIn(step));
-      if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
+      if (isUsed && isServing(copy) && copy.registeredAtMs <= latestMs) return true;
       if (slice.isOver()) yield;
     }
   }
-  return undefined;
+  return false;
 }

@@ -46,6 +46,22 @@ export interface Walk {
   readonly budget: ReadBudget;
 }
 
+/** The state of a walk between its steps. */
+interface Progress extends Walk {
+  readonly search: IndexSearch;
+  readonly isPast: (atMs: number | undefined) => boolean;
+  /** The next revision to read. */
+  position: number;
+  /** The rows of the index that the walk follows, and the position of the next one among them. */
+  rows: readonly IndexRow[];
+  next: number;
+  /** The number of pages without a row that the walk has read. */
+  steps: number;
+}
+
+/** A step returns the result of its walk, or `undefined` if the walk goes on. */
+type Step = AsyncGenerator<EventBatch, boolean | undefined>;
+
 /**
  * Reads the local events for one explanation from memory and from the archive, up to the revision at which it was created.
  * It keeps the rows of the index that it has read, because an explanation looks at several services in the same period.
@@ -101,57 +117,58 @@ export class EventReader {
    * Yields batches of events in the order of the walk.
    * @returns whether the walk reached its limit or the end of the history, and did not run out of its budget
    */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *walk(walk: Walk): AsyncGenerator<EventBatch, boolean> {
-    const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service, budget } = walk;
+    const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service } = walk;
     const search = new IndexSearch({ services: service === undefined ? [] : [service] });
     const isPast = (atMs: number | undefined) => atMs !== undefined && (atMs - limitMs) * direction > 0;
-    let position = walk.from;
-    let rows: readonly IndexRow[] = [];
-    let next = 0;
-    for (let step = 1; position > this.start.startRevision && position <= this.lastRevision; step++) {
-      if (position > this.#recent.startRevision) {
-        const { events, end } = await this.run(this.#readingRecent(service, position, direction));
-        for (let at = 0; at < events.length; at += eventsPerBatch) {
-          const batch = events.slice(at, at + eventsPerBatch);
-          yield { events: batch };
-          if (isPast(batch.at(-1)?.atMs)) return true;
-        }
-        position = end;
-        if (direction > 0 || position > this.#recent.startRevision || position <= this.start.startRevision) continue;
-        if (isPast(this.#recent.startMs)) return true;
-        yield { events: [], reachedMs: this.#recent.startMs };
-        continue;
-      }
-      if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
-      if (!covers(rows[next], position)) {
-        if (rows.length > 0) yield { events: [], reachedMs: rows[next - 1]?.firstMs };
-        rows = await this.#rowsFrom(position, direction);
-        next = 0;
-        if (rows.length > 0 || step % 16 === 0) await this.#scheduler.next(this.#requester);
-      }
-      const row = rows[next++];
-      if (row && !search.mayMatch(row)) {
-        if (isPast(row.firstMs)) return true;
-        position = (direction > 0 ? row.lastRevision : row.firstRevision) + direction;
-        continue;
-      }
-      const part = await this.#read(row, position, search.names, budget);
-      if (!part) return false;
-      const events = part
-        .filter(isLocalEvent)
-        .filter(
-          ({ revision, instance }) =>
-            (revision - position) * direction >= 0 &&
-            revision <= this.lastRevision &&
-            (service === undefined || instance.registration.name === service),
-        );
-      if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
-      if (isPast(row?.firstMs ?? part[0]?.atMs)) return true;
-      const [first, last] = row ? [row.firstRevision, row.lastRevision] : [part[0]?.revision, part.at(-1)?.revision];
-      position = ((direction > 0 ? last : first) ?? position) + direction;
+    const progress: Progress = { ...walk, search, isPast, position: walk.from, rows: [], next: 0, steps: 0 };
+    while (progress.position > this.start.startRevision && progress.position <= this.lastRevision) {
+      const isRecent = progress.position > this.#recent.startRevision;
+      const isComplete = yield* isRecent ? this.#stepInMemory(progress) : this.#stepInArchive(progress);
+      if (isComplete !== undefined) return isComplete;
     }
     return true;
+  }
+
+  async *#stepInMemory(progress: Progress): Step {
+    const { service, position, direction, isPast } = progress;
+    const { events, end } = await this.run(this.#readingRecent(service, position, direction));
+    for (let at = 0; at < events.length; at += eventsPerBatch) {
+      const batch = events.slice(at, at + eventsPerBatch);
+      yield { events: batch };
+      if (isPast(batch.at(-1)?.atMs)) return true;
+    }
+    progress.position = end;
+    if (direction > 0 || end > this.#recent.startRevision || end <= this.start.startRevision) return undefined;
+    if (isPast(this.#recent.startMs)) return true;
+    yield { events: [], reachedMs: this.#recent.startMs };
+    return undefined;
+  }
+
+  /** Reads one page, or skips it if the index shows that it has no event of the service. */
+  async *#stepInArchive(progress: Progress): Step {
+    const { position, direction, budget, search, isPast } = progress;
+    if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
+    if (!covers(progress.rows[progress.next], position)) {
+      if (progress.rows.length > 0) yield { events: [], reachedMs: progress.rows[progress.next - 1]?.firstMs };
+      [progress.rows, progress.next] = [await this.#rowsFrom(position, direction), 0];
+      if (progress.rows.length > 0 || ++progress.steps % 16 === 0) await this.#scheduler.next(this.#requester);
+    }
+    const row = progress.rows[progress.next++];
+    const page = row && !search.mayMatch(row) ? [] : await this.#read(row, position, search.names, budget);
+    if (!page) return false;
+    const events = page.filter((event) => this.#isAhead(event, progress));
+    if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
+    if (isPast(row?.firstMs ?? page[0]?.atMs)) return true;
+    const [first, last] = row ? [row.firstRevision, row.lastRevision] : [page[0]?.revision, page.at(-1)?.revision];
+    progress.position = ((direction > 0 ? last : first) ?? position) + direction;
+    return undefined;
+  }
+
+  /** Returns whether an event of a page belongs to the rest of a walk. */
+  #isAhead(event: RegistryEvent, { service, position, direction }: Progress): boolean {
+    const isInRange = (event.revision - position) * direction >= 0 && event.revision <= this.lastRevision;
+    return isInRange && isLocalEvent(event) && (service === undefined || event.instance.registration.name === service);
   }
 
   async #read(row: IndexRow | undefined, revision: number, names: readonly string[], budget: ReadBudget) {

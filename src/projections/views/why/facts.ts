@@ -1,124 +1,67 @@
-import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+/** Lists the `facts` of an explanation: the first signs of an outage, what changed before it, and what followed from it. */
+
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { phrase, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { disturbances } from '../../../shared/model/causes/disturbances.ts';
-import type { Fact } from '../../../shared/model/causes/explanation.ts';
-import type { RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
+import type { Fact, RecordedChange } from '../../../shared/model/causes/explanation.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
-import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { isInPastOf } from '../preview-boundary.ts';
-import type { FailedDependency } from './dependencies.ts';
-import { continuesDrain, earliestMsOf, type Loss } from './losses.ts';
+import { continuesDrain, type Loss, nameOf } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
-import { findingLast, type Outage } from './outages.ts';
-import {
-  clauseOf,
-  labelOf,
-  refusalClauseOf,
-  releaseClauseOf,
-  removalClauseOf,
-  sentence,
-  silenceClauseOf,
-  updateClauseOf,
-} from './sentences.ts';
-import { shortlyMs } from './timeline.ts';
+import { findingLast } from './outages.ts';
+import { clauseOf, labelOf, refusalClauseOf, removalClauseOf, silenceClauseOf } from './sentences.ts';
+import type { Story } from './summary.ts';
 
-/** An explanation has at most this many facts of each sort, so that it stays a few lines long. */
+/** An explanation has at most this many facts of each sort. */
 const maxOfSort = 3;
 const maxEffects = 5;
-const maxDependencies = 10;
 
-export interface Findings {
-  readonly outage: Outage;
-  /** The events of the service, oldest first. */
-  readonly events: readonly RegistryEvent[];
-  readonly chain: readonly FailedDependency[];
-  readonly affected: readonly Loss[];
-  readonly clusterEvents: readonly ClusterEvent[];
-  readonly refusal: RefusedHeartbeats | undefined;
-}
-
-/** Selects the facts that explain an outage. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function* collectingFacts({
-  outage,
-  events,
-  chain,
-  affected,
-  clusterEvents,
-  refusal,
-}: Findings): Sliced<readonly Fact[]> {
+/** @param events the events of the service, oldest first */
+export function* collectingFacts(story: Story, events: readonly RegistryEvent[]): Sliced<readonly Fact[]> {
+  const { outage, chain, affected } = story;
+  const { loss, losses, loop, end, laterFailure } = outage;
+  const { refusal } = story.own;
   const facts = new Map<RegistryEvent, Fact>();
-  const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: string) => {
+  const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: Wording) => {
     if (!event || facts.has(event)) return;
     const { atMs, actor, instance } = event;
     const service = instance.registration.name;
-    const text = sentence(service === outage.loss.instance.registration.name ? clause : `in ${service}, ${clause}`);
+    const { text } = toSentence(service === nameOf(loss) ? clause : phrase`in ${service}, ${clause}`);
     facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text });
   };
-  const addLoss = (kind: Fact['kind'], loss: Loss) => {
-    const ofNode = nodeClauseOf(loss);
-    const clause = ofNode ? `instance ${labelOf(loss.instance)} stopped serving, because ${ofNode}` : clauseOf(loss);
-    add(kind, loss.event, loss === outage.loss && refusal ? silenceClauseOf(loss.instance) : clause);
+  const addLoss = (kind: Fact['kind'], each: Loss) => {
+    const ofNode = nodeClauseOf(each);
+    const clause = ofNode ? `instance ${labelOf(each.instance)} stopped serving, because ${ofNode}` : clauseOf(each);
+    add(kind, each.event, each === loss && refusal ? silenceClauseOf(each.instance) : clause);
   };
-  const { loss, losses, loop, end, timeline } = outage;
-  const [first = loss] = losses;
-  for (const each of [first, loss, ...losses.slice(1).slice(1 - maxOfSort)])
+  for (const each of [losses[0] ?? loss, loss, ...losses.slice(1).slice(1 - maxOfSort)])
     addLoss('evidence', yield* findingBeginning(each, events));
-  if (loop) addLoss('effect', loop.latest);
-  if (outage.laterFailure) addLoss('effect', outage.laterFailure);
+  for (const each of chain.flatMap((dependency) => dependency.outage?.loss ?? [])) addLoss('change', each);
+  for (const each of [loop?.latest, laterFailure, ...affected.slice(0, maxEffects)]) if (each) addLoss('effect', each);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
   if (end?.instance) add('effect', end, endClauseOf(end));
+  const ordered = [...facts].sort(([one], [other]) => one.revision - other.revision).map(([, fact]) => fact);
+  if (!refusal) return ordered;
+  const { text } = toSentence(refusalClauseOf(refusal, loss.instance));
+  return [{ kind: 'evidence', at: formatTimestamp(refusal.firstMs), service: nameOf(loss), text }, ...ordered];
+}
 
-  const lastRevision = Math.max(outage.begin?.revision ?? 0, loss.event?.revision ?? 0);
-  const beganMs = outage.begin?.atMs ?? Number.NaN;
-  const fromMs = Math.min(beganMs, earliestMsOf(loss)) - shortlyMs;
-  const isBefore = (event: RegistryEvent | undefined) =>
-    !!event && event.revision <= lastRevision && event.atMs >= fromMs;
-  const release =
-    loss.release ?? timeline.releases[yield* findingLast(timeline.releases, ({ event }) => isBefore(event))];
-  if (release) add('change', release.event, releaseClauseOf(release));
-  const isPlanned = ({ kind, event }: Loss) => (kind === 'stop' || kind === 'drain') && isBefore(event);
-  const planned =
-    timeline.losses[
-      yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
-    ];
-  if (planned) addLoss('change', yield* findingBeginning(planned, events));
-  const undone = planned?.kind === 'drain' && !planned.removal ? planned.end : undefined;
-  if (undone?.instance && !isRemoval(undone) && !undone.instance.maintenance?.draining)
-    add('change', undone, endClauseOf(undone));
-  for (
-    let at = (yield* findingLast(events, isBefore)) + 1, updates = 0;
-    updates < maxOfSort && isBefore(events[--at]);
-  ) {
-    if (slice.isOver(events[at]?.type === 'updated' ? longStep : 1)) yield;
-    const event = events[at] as RegistryEvent;
-    const clause = timeline.includes(event.instance) && updateClauseOf(event);
-    if (clause) add('change', event, clause);
-    if (clause) updates++;
-  }
-
-  for (const cause of chain.slice(-maxDependencies).flatMap((each) => each.outage?.loss ?? [])) {
-    addLoss('change', cause);
-    if (cause.release) add('change', cause.release.event, releaseClauseOf(cause.release));
-  }
-  for (const failure of affected.slice(0, maxEffects)) addLoss('effect', failure);
-
-  const ofRegistry = clusterEvents.filter((event) => startMsOf(event) <= beganMs && Date.parse(event.at) >= fromMs);
-  const ofServices = [...facts].sort(([one], [other]) => one.revision - other.revision).map(([, fact]) => fact);
-  const { name: service } = loss.instance.registration;
-  const refused: Fact[] = refusal
-    ? [
-        {
-          kind: 'evidence',
-          at: formatTimestamp(refusal.firstMs),
-          service,
-          text: sentence(refusalClauseOf(refusal, loss.instance)),
-        },
-      ]
-    : [];
-  return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices];
+/** Returns a fact for each row of the table that came before the problem, unless one of the known facts has that event. */
+export function listEarlierChanges(rows: readonly RecordedChange[], beganMs: number, known: readonly Fact[]): Fact[] {
+  return rows.flatMap(({ at, kind, subject, service, actors: [actor] = [], text }) => {
+    const isKnown = known.some((fact) => fact.at === at && fact.service === service);
+    if (isKnown || Date.parse(at) > beganMs || kind === 'added' || kind === 'expected') return [];
+    return {
+      kind: 'change',
+      at,
+      ...(service && { service }),
+      ...(actor && { actor }),
+      text: kind === 'registry' ? text : `${subject}: ${text}.`,
+    };
+  });
 }
 
 /**
@@ -141,15 +84,11 @@ function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced
   return { ...loss, event: beginning, instance: beginning?.instance ?? instance };
 }
 
-function endClauseOf({ type, instance, previous, actor }: RegistryEvent): string {
-  const [label, version] = [labelOf(instance), statedVersion(instance.registration.version)];
-  if (type === 'deregistered' || type === 'expired') return `instance ${label} was removed, and other instances served`;
-  if (previous?.maintenance?.draining) return `instance ${label} was undrained${actor ? ` by ${actor}` : ''}`;
-  return `instance ${label} was up${previous ? ' again' : ''}${version ? `, with version ${version}` : ''}`;
-}
-
-export function startMsOf({ at, since = at }: ClusterEvent): number {
-  return Date.parse(since);
+function endClauseOf(event: RegistryEvent): string {
+  const subject = `instance ${labelOf(event.instance)}`;
+  if (isRemoval(event)) return `${subject} was removed, and other instances served`;
+  if (event.previous?.maintenance?.draining) return `${subject} was undrained`;
+  return `${subject} was up${event.previous ? ' again' : ''}`;
 }
 
 /** Returns the latest problems of the registry. A change of the leader or of the members alone harms no service. */

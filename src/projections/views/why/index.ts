@@ -3,15 +3,16 @@
  * the outage and its suspects: `investigation.ts` reads the events of the service, and finds the outage with `timeline.ts`
  * and `outages.ts`. `dependencies.ts` searches the services that it needs or calls, and `failing-calls.ts` uses it too.
  * `surroundings.ts` finds the other services that failed, with which `contrast.ts` judges the guesses.
- * `summary.ts` and `facts.ts` put the result into words.
+ * `summary.ts` and `facts.ts` put the result into words, and `change-table.ts` lists what has changed around the problem.
  */
 
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { joinPhrases, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
-import { servingText, verdictIn } from '../../../shared/model/verdict.ts';
+import { namedEnvironmentOf, type Verdict, verdictIn } from '../../../shared/model/verdict.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
@@ -19,41 +20,41 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { History } from '../../history/history.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
+import { beginningsOf } from '../facts/changes.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
-import { findingEarlierFailures } from '../facts/instances.ts';
 import { fallsBack, findingPreviewLoss } from '../facts/preview-loss.ts';
-import { describingLosses } from '../facts/reasons.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { worstNodeProblems } from '../nodes.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
 import { CallTrail } from './call-trail.ts';
-import { groupingCallers } from './caller-groups.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
-import { contrasting, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
+import { makeChangeTable, type TableQuery } from './change-table.ts';
+import { judgingSuspect, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
 import { type DependencySearch, findFailedDependencies, troubleOfOutage } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
-import { collectingFacts } from './facts.ts';
+import { collectingFacts, listEarlierChanges } from './facts.ts';
 import { findCausesOfCalls } from './failing-calls.ts';
 import { findBootedNode, type Inquiry, type Investigation, investigate } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
-import { earliestMsOf, isCrash } from './losses.ts';
+import { earliestMsOf, isCrash, latestMsOf, nameOf } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { summaryOfNodes } from './node-cause.ts';
-import type { Outage } from './outages.ts';
-import { type Account, answeringPresent, focusing } from './present.ts';
-import { timeOf } from './sentences.ts';
+import { environmentOf, type Outage } from './outages.ts';
+import { type Account, answerPresent, type Draft, focusing, toStatements } from './present.ts';
+import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import {
-  describingOutage,
+  describeGuesses,
+  describeOtherFailures,
+  describeOutage,
   type Guesses,
   isStated,
-  pathOf,
+  listLikelyCauses,
   periodOf,
   reasonOf,
-  sentencesOnGuesses,
-  sentencesOnSuspects,
+  type Story,
 } from './summary.ts';
 import { findingDependents, findSurroundings } from './surroundings.ts';
 import { shortlyMs } from './timeline.ts';
@@ -89,22 +90,21 @@ export function explain(
   queues.set(history, queue);
   return queue.run(requester.client, async () => {
     await scheduler.next(requester);
-    return explainNow(
-      { state, history, refusals, calls, reader: new EventReader(history, scheduler, requester) },
-      query,
-    );
+    const reader = new EventReader(history, scheduler, requester);
+    const draft = await explainNow({ state, history, refusals, calls, reader }, query);
+    return { service: query.service, summary: joinPhrases(draft.statements).text, ...draft };
   });
 }
 
-async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
+async function explainNow(means: Means, query: WhyQuery): Promise<Draft> {
   const { state, reader } = means;
   const { service } = query;
   const nowMs = state.position.wallMs;
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
   const { startMs } = reader.start;
   if (atMs !== undefined && atMs < startMs - 1_000) {
-    const summary = `The history does not reach back to ${timeOf(atMs)}. It begins at ${timeOf(startMs)}.`;
-    return { service, summary, facts: [], affected: [] };
+    const limit = phrase`The history does not reach back to ${timeOf(atMs)}. It begins at ${timeOf(startMs)}.`;
+    return { statements: toStatements('history', [limit]), facts: [], affected: [] };
   }
   const isFuture = atMs !== undefined && atMs > nowMs + clockLagMs;
   const inquiry: Inquiry = {
@@ -121,11 +121,11 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
       ? await addPreviewLoss(means, inquiry, await explainPresent(means, inquiry))
       : await explainPast(means, inquiry);
   if (!isFuture) return explanation;
-  const note = `${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
-  return { ...explanation, summary: `${note} ${explanation.summary}` };
+  const note = phrase`${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
+  return { ...explanation, statements: [...toStatements('history', [note]), ...explanation.statements] };
 }
 
-async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanation> {
+async function explainPresent(means: Means, inquiry: Inquiry): Promise<Draft> {
   const { state, history, refusals, calls, reader } = means;
   const { catalog, copies, rosters } = state;
   const { service, nowMs, environment } = inquiry;
@@ -145,7 +145,7 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
   const verdict = verdictIn(await reader.run(verdicts.judging(service)), environment);
   if (standsForNodes(service) && !nodesIn(catalog)[Symbol.iterator]().next().done) {
     const summary = summaryOfNodes(worstNodeProblems(await reader.run(source.hosts.listingNodeProblems())));
-    return { service, summary, verdict, facts: [], affected: [] };
+    return { statements: toStatements('history', [summary]), verdict, facts: [], affected: [] };
   }
   const focused = { ...(await reader.run(focusing(catalog, verdict, inquiry))), rosters: rosters.of(service) };
   const investigation = await investigate({ catalog, reader }, focused);
@@ -160,33 +160,68 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
   const trail = new CallTrail(records, findings);
   const ofOutage: Account =
     outage && isRelevant
-      ? await explainOutage(means, investigation, outage, facts, lasts || isOfLoop ? trail : undefined)
+      ? await explainOutage(means, inquiry, investigation, outage, facts, lasts || isOfLoop ? trail : undefined)
       : await reader.run(explainingNoOutage(catalog, focused, investigation, clusterEvents, verdict));
   const ofCalls = { records, findings, past: investigation.past, verdict, facts };
   const guesses = lasts
     ? undefined
     : await findCausesOfCalls(searchOf(means, trail), ofCalls, { left: budgets.dependencies });
-  const found = guesses ? withGuesses(ofOutage, guesses) : ofOutage;
-  const beganMs = guesses?.earliestMs ?? (outage && earliestMsOf(outage.loss));
-  const onPath =
-    beganMs && found.cause_path
-      ? await reader.run(source.listingChanges(found.cause_path.slice(1), verdict, [beganMs]))
-      : [];
-  const account = withChanges(found, onPath, facts);
-  const callerGroups = await reader.run(groupingCallers(records, service, verdict, findings.get(service) ?? []));
-  const present = { records, verdict, facts, claims: state.claims, inquiry, investigation, lasts, callerGroups };
-  const answer = await reader.run(answeringPresent(present, account));
-  return completed(means, inquiry, investigation, {
-    ...answer,
+  const account = guesses ? addGuesses(ofOutage, guesses, records) : ofOutage;
+  const pastCalls = await reader.run(findingPastCalls(records, service, environment));
+  const hasPastCalls = pastCalls.length > 0;
+  const present = {
+    records,
+    verdict,
+    facts,
+    claims: state.claims,
+    inquiry,
+    investigation,
+    lasts,
+    hasPastCalls,
+  };
+  const problem =
+    locateCurrentProblem(verdict, facts, nowMs, lasts || isOfLoop ? outage : undefined) ?? locateOutage(outage);
+  return complete(means, inquiry, investigation, problem, {
+    ...answerPresent(present, account),
+    facts: [...account.facts, ...pastCalls.map(({ at, text }): Fact => ({ kind: 'effect', service, at, text }))],
     verdict,
     ...(facts.length > 0 && { current_facts: facts.map(toServiceFact) }),
   });
 }
 
+/** Where and when a service had the problem that the table of changes is about. */
+type Problem = Omit<TableQuery, 'service' | 'clusterEvents'>;
+
+function locateOutage(outage: Outage | undefined): Problem | undefined {
+  if (!outage) return undefined;
+  const { loss, begin, end } = outage;
+  const beginnings = [latestMsOf(loss), begin?.atMs ?? Number.NaN].filter(Number.isFinite);
+  return { environment: environmentOf(loss.instance), callers: [], beginnings, untilMs: end?.atMs ?? Infinity };
+}
+
+/** @param outage is given only if it is part of the current problem */
+function locateCurrentProblem(
+  verdict: Verdict,
+  facts: readonly FoundFact[],
+  nowMs: number,
+  outage?: Outage,
+): Problem | undefined {
+  const own = facts.filter(({ environment }) => environment === verdict.environment);
+  const ofOutage = locateOutage(outage);
+  const spreads = verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
+  const beginnings = [...beginningsOf(own), ...spreads, ...(ofOutage?.beginnings ?? [])];
+  // Some alarms, such as that of a minimum, follow planned work and have no failure.
+  if (beginnings.length === 0 && verdict.needs_attention)
+    beginnings.push(nowMs, ...own.flatMap(({ kind, atMs }) => (kind === 'loss' && atMs) || []));
+  if (beginnings.length === 0) return undefined;
+  const environment = ofOutage ? ofOutage.environment : namedEnvironmentOf(verdict);
+  return { environment, callers: own.flatMap(({ callers = [] }) => callers), beginnings, untilMs: Infinity };
+}
+
 /** If a preview has lost its last instance, the explanation begins with that loss, and the report on its base follows. */
-async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Explanation): Promise<Explanation> {
-  const { service, verdict, current_facts = [], leaders } = ofBase;
-  const { environment } = inquiry;
+async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Draft): Promise<Draft> {
+  const { verdict, current_facts = [], leaders } = ofBase;
+  const { service, environment } = inquiry;
   if (!verdict || !fallsBack(verdict, environment)) return ofBase;
   const { state, reader } = means;
   const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgets.service } };
@@ -195,195 +230,165 @@ async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Explanatio
   const listed = state.catalog.service(service);
   const loss = await reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict, listed));
   if (!loss) return ofBase;
-  const account = outage && (await explainOutage(means, investigation, outage, [], undefined));
-  const { period: _, hasRootRelease: _release, suspects = [], ...found }: Account = account ?? ofBase;
-  return {
-    ...found,
-    service,
-    summary: [loss.text, ...(account ? suspects : []), ofBase.summary].join(' '),
-    verdict,
-    current_facts: [toServiceFact(loss), ...current_facts],
-    ...(leaders && { leaders }),
-  };
+  const account = outage && (await explainOutage(means, inquiry, investigation, outage, [], undefined));
+  const { period: _, history: _history, guesses = [], ...found } = account ?? { ...ofBase, history: [] };
+  const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...ofBase.statements];
+  const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };
+  return { ...(await addChanges(means, service, locateOutage(outage), draft)), ...(leaders && { leaders }) };
 }
 
 function searchOf({ state: { catalog, copies }, reader }: Means, trail: CallTrail | undefined): DependencySearch {
-  return { catalog, reader, copies, trail, servedAbroad: new Map() };
+  return { catalog, reader, copies, trail, earlier: new Map() };
 }
 
-function withGuesses(account: Account, guesses: Guesses): Account {
-  const own = guesses.suspects.flatMap(({ cause, against }) => (against ? [] : cause));
-  const likely = [...new Set([...(account.likely_causes ?? []), ...own])];
-  return {
-    ...account,
-    suspects: [...new Set([...(account.suspects ?? []), ...sentencesOnGuesses(guesses)])],
-    ...(likely[0] && { cause: likely[0], likely_causes: likely }),
-    ...(guesses.chain.length > 0 && aboutChain(guesses)),
-  };
+/** The guesses are about failing calls, and the account can be about an earlier outage. */
+function addGuesses(account: Account, guesses: Guesses, registry: RegistryFacts): Account {
+  const ofCalls = listLikelyCauses(guesses);
+  const sentences = describeGuesses(guesses, registry).filter(Boolean);
+  return sentences.length > 0 ? { ...account, ...ofCalls, guesses: sentences } : account;
 }
 
-function aboutChain(found: Pick<Guesses, 'service' | 'chain'>): Pick<Account, 'cause_path' | 'hasRootRelease'> {
-  return { cause_path: pathOf(found), hasRootRelease: found.chain.at(-1)?.outage?.loss.release !== undefined };
-}
-
-/** Adds what has changed in the services on the path to the cause, unless the answer states it already. */
-function withChanges(
-  { hasRootRelease, ...account }: Account,
-  changes: readonly FoundFact[],
-  facts: readonly FoundFact[],
-): Account {
-  const { suspects = [], cause_path, period } = account;
-  // The sentences on the cause have the stop and the release of the last service. An outage that is over has no sequel.
-  const isNew = ({ service, seen }: FoundFact) =>
-    !period &&
-    !facts.some((each) => each.service === service && each.seen === seen) &&
-    !(service === cause_path?.at(-1) && (seen === 'stop' || (seen === 'release' && hasRootRelease)));
-  return { ...account, suspects: [...suspects, ...changes.filter(isNew).map(({ text }) => text)] };
-}
-
-async function explainPast(means: Means, inquiry: Inquiry): Promise<Explanation> {
+async function explainPast(means: Means, inquiry: Inquiry): Promise<Draft> {
   const { state, reader } = means;
   const investigation = await investigate({ catalog: state.catalog, reader }, inquiry);
-  const { outage, timeline, past } = investigation;
+  const { outage, timeline } = investigation;
   const {
     period,
-    suspects = [],
-    hasRootRelease: _,
+    history,
+    guesses = [],
     ...found
-  }: Account = outage
-    ? await explainOutage(means, investigation, outage, [], undefined)
+  } = outage
+    ? await explainOutage(means, inquiry, investigation, outage, [], undefined)
     : await reader.run(explainingNoOutage(state.catalog, inquiry, investigation, state.clusterEvents(), undefined));
   const { serving, usual } = timeline.census;
-  const count = servingText({ serving, served_before: usual > serving ? usual : undefined })
-    .replace(' is ', ' was ')
-    .replace(' are ', ' were ');
-  const events = outage?.loop ? [] : past.events.filter(({ instance }) => timeline.includes(instance));
-  const earlier = await reader.run(findingEarlierFailures(events, inquiry.atMs ?? 0, outage?.losses ?? []));
-  const recent = (await reader.run(describingLosses(means, [], earlier))).map(({ text }) => text);
+  const count = `${usual > serving ? `${serving} of ` : ''}${counted(Math.max(usual, serving), 'instance')}`;
   // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
   const calls = means.calls && { ...means.calls, nowMs: Number.POSITIVE_INFINITY };
   const { catalog } = state;
   const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, inquiry.environment));
   const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
-  const sentences = [
-    period && `${inquiry.service} ${period}`,
-    found.summary,
-    ...suspects,
-    usual > 0 && `At that time, ${count}.`,
-    ...recent,
-    ...failedCalls.filter(isNear).map(({ at, text }) => `At ${timeOf(Date.parse(at))}, ${text}`),
-  ];
-  return completed(means, inquiry, investigation, { ...found, summary: sentences.filter(Boolean).join(' ') });
+  const statements = toStatements('history', [
+    period && phrase`${inquiry.service} ${period}`,
+    ...history,
+    ...guesses,
+    usual > 0 && `At that time, ${count} ${serving === 1 || usual === 1 ? 'was' : 'were'} serving.`,
+    ...failedCalls.filter(isNear).map((each) => phrase`At ${timeOf(Date.parse(each.at))}, ${each}`),
+  ]);
+  // Without an outage, the table has the changes that came shortly before the time of the question.
+  const { atMs = 0, environment } = inquiry;
+  const problem = locateOutage(outage) ?? { environment, callers: [], beginnings: [atMs], untilMs: atMs };
+  return complete(means, inquiry, investigation, problem, { ...found, statements });
 }
 
-/** Adds the leaders, and the latest uses of `expect`. */
-async function completed(
-  { reader, state }: Means,
+/** Adds the table of changes, the leaders, and the latest uses of `expect`. */
+async function complete(
+  means: Means,
   inquiry: Inquiry,
   { past }: Investigation,
-  answer: Explanation,
-): Promise<Explanation> {
+  problem: Problem | undefined,
+  draft: Draft,
+): Promise<Draft> {
+  const { reader, state } = means;
   const { service, environment } = inquiry;
   const leaders = await findLeaders(reader, inquiry, past, state, { left: budgets.leaders });
   const stated = past.expectations
     .filter((each) => !environment || each.environment === environment)
     .slice(-3)
     .map(({ at, actor, text }): Fact => ({ kind: 'change', at, service, ...(actor && { actor }), text }));
-  const facts = [...answer.facts, ...stated].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
-  return { ...answer, facts, ...(leaders.length > 0 && { leaders }) };
+  const answer = await addChanges(means, service, problem, { ...draft, facts: [...draft.facts, ...stated] });
+  return { ...answer, ...(leaders.length > 0 && { leaders }) };
+}
+
+async function addChanges(means: Means, service: string, problem: Problem | undefined, draft: Draft): Promise<Draft> {
+  const { state, history, calls, reader } = means;
+  const { catalog } = state;
+  const trail = new CallTrail({ catalog, calls, history: history.recent }, new Map());
+  const table =
+    problem &&
+    (await makeChangeTable({ catalog, reader }, trail, { ...problem, service, clusterEvents: state.clusterEvents() }));
+  const earlier = listEarlierChanges(table?.changes ?? [], Math.min(...(problem?.beginnings ?? [])), draft.facts);
+  const facts = [...earlier, ...draft.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
+  return { ...draft, facts, ...table };
 }
 
 /** @param trail is given only if the outage is the trouble that the current facts describe */
 async function explainOutage(
   means: Means,
+  { atMs, environment }: Inquiry,
   { past, searchedMs, hasLater }: Investigation,
   outage: Outage,
   facts: readonly FoundFact[],
   trail: CallTrail | undefined,
 ): Promise<Account> {
   const { state, reader, refusals } = means;
-  const [sources, isPresent] = [searchOf(means, trail), trail !== undefined];
+  const isPresent = trail !== undefined;
   const registry = { clusterEvents: state.clusterEvents(), refusals };
   const { loss, begin, end } = outage;
-  const hasFailedNode = facts.some(
-    ({ kind, losses = [] }) =>
-      kind === 'node' && losses.some(({ instance }) => instance.leaseId === loss.instance.leaseId),
-  );
-  const { affected, ...found } = await findCauses(sources, outage, registry, state.position.wallMs, hasFailedNode);
-  const story = { outage, facts, ...found, ...registry };
-  const { own, chain, suspects } = found;
-  const likely = suspects.flatMap(({ cause, against }) => (against ? [] : cause));
-  const cause = likely[0] ?? (loss.event || own.refusal ? own.cause : undefined);
+  const story = await findCauses(searchOf(means, trail), { outage, facts, ...registry }, state.position.wallMs);
+  const { own, affected } = story;
   // The current facts show only the crash, and not the reboot behind it.
   const isReboot = own.cause === 'node' && loss.kind === 'crash';
   const reason = isStated(loss, story) && !isReboot ? undefined : reasonOf(story);
-  const sentences = [
-    isPresent && reason && loss.event && `It began when ${reason}.`,
-    ...(await reader.run(describingOutage(story, !isPresent))),
-    hasLater && !end && 'The service has too many later changes to find the end of this outage.',
-  ];
-  const abroad = [...sources.servedAbroad]
-    .slice(0, 3)
-    .map(([name, peer]) => `Its dependency ${name} did not serve here then, but was up in the region ${peer}.`);
-  const { clusterEvents } = registry;
+  const period = periodOf(outage, searchedMs, atMs === undefined ? environment : undefined);
   return {
-    service: past.service,
-    summary: sentences.filter(Boolean).join(' '),
-    ...(!isPresent && { period: `${periodOf(outage, searchedMs)}${reason ? `, because ${reason}` : ''}.` }),
-    suspects: [...abroad, ...sentencesOnSuspects(story)],
+    ...(!isPresent && { period: phrase`${period}${reason && phrase`, because ${reason}`}.` }),
+    history: [
+      isPresent && reason && loss.event && phrase`It began when ${reason}.`,
+      ...describeOutage(story, !isPresent),
+      hasLater && !end && 'The service has too many later changes to find the end of this outage.',
+    ],
+    guesses: [describeOtherFailures(story), ...describeGuesses(story, registry)],
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
-    ...(cause && { cause }),
-    ...(likely.length > 0 && { likely_causes: likely }),
-    ...(chain.length > 0 && aboutChain({ service: past.service, chain })),
-    facts: await reader.run(
-      collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal: own.refusal }),
-    ),
-    affected: affected.map(({ instance }) => instance.registration.name).sort(),
+    ...(own.cause && (loss.event || own.refusal) && { cause: own.cause }),
+    ...listLikelyCauses(story),
+    facts: await reader.run(collectingFacts(story, past.events)),
+    affected: affected.map(nameOf).sort(),
   };
 }
 
 /** Finds what was recorded about an outage, and judges each suspect. */
 async function findCauses(
   sources: DependencySearch,
-  outage: Outage,
-  registry: RegistryFacts,
+  known: RegistryFacts & Pick<Story, 'outage' | 'facts'>,
   nowMs: number,
-  hasFailedNode: boolean,
-) {
-  const [{ reader, catalog }, { loss }] = [sources, outage];
-  const recorded = ownCauseOf(outage, registry, await findBootedNode(reader, loss));
+): Promise<Story> {
+  const [{ reader, catalog }, { outage, facts }] = [sources, known];
+  const { loss } = outage;
+  const own = ownCauseOf(outage, known, await findBootedNode(reader, loss));
   const around = await findSurroundings(sources, outage, { left: budgets.surroundings });
   const { affected, together, dependents } = around;
-  const judge = (theory: Parameters<typeof contrasting>[0]) => reader.run(contrasting(theory, outage, together));
-  const gap = recorded.gap && (await judge(ofRegistry(recorded.gap, dependents)));
-  const isExplained = recorded.refusal || (gap && !gap.against);
-  const silence = isExplained || isCrash(loss.removal) ? undefined : around.silence;
+  const isLikely = (suspect: Suspect) => reader.run(judgingSuspect(suspect, outage, together));
+  const gap = own.gap && (await isLikely(ofRegistry(own.gap, dependents))) ? own.gap : undefined;
+  const silence = own.refusal || gap || isCrash(loss.removal) ? undefined : around.silence;
+  const hasFailedNode = facts.some(
+    ({ kind, losses = [] }) =>
+      kind === 'node' && losses.some(({ instance }) => instance.leaseId === loss.instance.leaseId),
+  );
   // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
-  const isOwn = recorded.refusal || recorded.cause === 'node' || silence?.host || hasFailedNode;
+  const isOwn = own.refusal || own.cause === 'node' || silence?.host || hasFailedNode;
   const trouble = isOwn ? undefined : troubleOfOutage(outage);
   const failedFirst = await findFailedDependencies(sources, trouble, nowMs, { left: budgets.dependencies });
   const root = failedFirst.at(-1);
-  const suspects: Suspect[] = [];
-  if (
+  const isOfDependency =
     root &&
     !silence?.others.includes(root.service) &&
-    !(root.outage && sharesMassSilence(loss, root.outage.loss, registry.clusterEvents))
-  ) {
-    const reached = await reader.run(findingDependents(catalog, root.service, around.failures));
-    suspects.push(await judge(ofDependency(loss, root, reached)));
-  }
-  const chain = suspects.some(({ against }) => !against) ? failedFirst : [];
-  if (gap) suspects.push(gap);
-  if (loss.release && !isOwn && !silence) suspects.push(await judge(ofRelease(loss, loss.release, dependents)));
-  const region = recorded.cause === 'node' ? undefined : around.region;
+    !(root.outage && sharesMassSilence(loss, root.outage.loss, known.clusterEvents)) &&
+    (await isLikely(
+      ofDependency(loss, root, await reader.run(findingDependents(catalog, root.service, around.failures))),
+    ));
+  const isOfRelease = loss.release && !isOwn && !silence && (await isLikely(ofRelease(loss, loss.release, dependents)));
   return {
-    own: recorded,
+    ...known,
+    service: nameOf(loss),
+    earliestMs: earliestMsOf(loss),
+    own,
     affected,
     together,
-    suspects,
-    chain,
-    region,
-    silence: chain.length > 0 ? undefined : silence,
+    gap,
+    chain: isOfDependency ? failedFirst : [],
+    earlier: sources.earlier,
+    release: isOfRelease ? loss.release : undefined,
+    silence: isOfDependency ? undefined : silence,
   };
 }

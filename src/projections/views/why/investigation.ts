@@ -9,7 +9,7 @@ import { bootedHostsOf } from '../../roster/observations.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import type { EventReader, ReadBudget } from './event-reader.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
-import { type FoundOutage, findingOutage, isPassing, type OutageQuery } from './outages.ts';
+import { type FoundOutage, findingOutage, isPassing, type Outage, type OutageQuery } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { shortlyMs } from './timeline.ts';
 
@@ -91,7 +91,6 @@ class Cursor {
 }
 
 /** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
   const { service, revision, budget, atMs, nowMs, expectations = [] } = inquiry;
   const unread = catalog.service(service)?.sorted() ?? [];
@@ -101,10 +100,8 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
   );
   const askedMs = atMs ?? nowMs;
-  // A vacancy lasts an hour, and the hour before that shows the usual number. A dependency matters only if it is down.
-  const leadMs = 2 * (inquiry.isForDependent ? shortlyMs : lapseMs);
   // The events between these times are needed. Each replay corrects both times.
-  let [fromMs, untilMs] = [askedMs - leadMs, askedMs + noticeMs];
+  let [fromMs, untilMs] = [askedMs - leadMsOf(inquiry), askedMs + noticeMs];
   const needsEarlier = (reachedMs = askedMs) => reachedMs >= fromMs;
   const needsLater = (reachedMs = askedMs) => reachedMs <= untilMs;
   for (;;) {
@@ -124,19 +121,33 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
       boots: inquiry.isForDependent ? [] : await readBoots(reader, events, known.untilMs),
       expectations: expectations.filter(({ at }) => searchedMs <= Date.parse(at) && Date.parse(at) <= known.untilMs),
     };
-    const finding = await reader.run(findingOutage(past, inquiry));
-    const { outage, timeline } = finding;
-    // The latest outage can be of any age, so the search for it goes on until it finds a real one. A service that had
-    // no instance at the time of the question may have lost its last one long before.
-    const isKnown = past.initial.length > 0 || earlier.events.length > 0;
-    const isFound = atMs === undefined ? outage && (outage.isCurrent || !isPassing(outage.loss)) : isKnown;
-    const signsMs = outage ? Math.min(outage.begin?.atMs ?? -Infinity, earliestMsOf(outage.loss)) : askedMs;
-    fromMs = isFound && past.unseen === 0 ? signsMs - leadMs : -Infinity;
-    untilMs = (outage ? (outage.end?.atMs ?? Infinity) : askedMs) + noticeMs;
+    const { outage, timeline } = await reader.run(findingOutage(past, inquiry));
+    [fromMs, untilMs] = findNeededTimes(inquiry, past, outage, earlier.events.length > 0);
     if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
     if (later.canContinue && needsLater(later.reachedMs)) continue;
     return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
   }
+}
+
+/** A vacancy lasts an hour, and the hour before that shows the usual number. A dependency matters only if it is down. */
+const leadMsOf = ({ isForDependent }: Inquiry): number => 2 * (isForDependent ? shortlyMs : lapseMs);
+
+/** Returns the times between which the events are needed, given what a replay has found so far. */
+function findNeededTimes(
+  inquiry: Inquiry,
+  past: ServicePast,
+  outage: Outage | undefined,
+  hasEarlierEvents: boolean,
+): [number, number] {
+  const { atMs, nowMs } = inquiry;
+  const askedMs = atMs ?? nowMs;
+  // The latest outage can be of any age, so the search for it goes on until it finds a real one. A service that had
+  // no instance at the time of the question may have lost its last one long before.
+  const isKnown = past.initial.length > 0 || hasEarlierEvents;
+  const isFound = atMs === undefined ? outage && (outage.isCurrent || !isPassing(outage.loss)) : isKnown;
+  const signsMs = outage ? Math.min(outage.begin?.atMs ?? -Infinity, earliestMsOf(outage.loss)) : askedMs;
+  const endMs = outage ? (outage.end?.atMs ?? Infinity) : askedMs;
+  return [isFound && past.unseen === 0 ? signsMs - leadMsOf(inquiry) : -Infinity, endMs + noticeMs];
 }
 
 /** Returns the last revision before a time, but at least `least`. */

@@ -1,6 +1,7 @@
 /** This file says which instance leads a service, and why. A change of the leader alone is no outage. */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { joinPhrases, type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { Leadership } from '../../../shared/model/causes/explanation.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
@@ -16,7 +17,7 @@ import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';
 import { environmentOf } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
-import { clauseOf, labelOf, listOf, sentence, timeOf } from './sentences.ts';
+import { clauseOf, labelOf, listOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The search for the last change of a leader reads at most this many events beyond those of the outage. */
@@ -141,33 +142,45 @@ interface Circumstances {
   readonly isAfterRestore: boolean;
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* describing(group: Group, circumstances: Circumstances): Sliced<Leadership> {
   const { environment, candidates, last } = group;
   const { isPast, isPartial } = circumstances;
   const leader = group.leader ?? (last?.isElection && isPartial ? last.instance : undefined);
+  const change = last?.isElection === (leader !== undefined) ? last : undefined;
+  const where = environment ? ` in ${environment}` : '';
+  const scope = phrase`${where}${change && phrase` since ${timeOf(change.event.atMs)}`}`;
+  const known = { ...(environment && { environment }), ...(change && { since: formatTimestamp(change.event.atMs) }) };
+  if (leader) {
+    const words = describeLeader(leader, change, scope, isPast);
+    return { ...known, instance: leader.registration.id, leader_token: leader.leaderToken, ...words };
+  }
+  if (isPartial && !change)
+    return { ...known, text: `The changes that were read do not show which instance led${where}.` };
+  const obstacle = !isPartial && obstacleOf(yield* countingChances(candidates), change, circumstances);
+  return { ...known, ...joinPhrases([describeVacancy(change, scope, isPast), obstacle]) };
+}
+
+/** @param scope says where and since when */
+function describeLeader(leader: Instance, election: Change | undefined, scope: Phrase, isPast: boolean): Phrase {
+  const verb = isPast ? (election ? 'had been' : 'was') : election ? 'has been' : 'is';
+  const reason = election
+    ? electionSentenceOf(election.event)
+    : 'Its election is older than the changes that were read.';
+  return phrase`Instance ${labelOf(leader)} ${verb} the leader${scope}, with the fencing token ${leader.leaderToken}. ${reason}`;
+}
+
+function describeVacancy(loss: Change | undefined, scope: Phrase, isPast: boolean): Phrase {
+  if (!loss) return phrase`No instance ${isPast ? 'led' : 'leads'}${scope}.`;
+  return phrase`No instance ${isPast ? 'had led' : 'has led'}${scope}, when ${lossClauseOf(loss)}.`;
+}
+
+function* countingChances(candidates: readonly Instance[]): Sliced<Counts> {
   const counts = { eligible: 0, draining: 0, unhealthy: 0, unknown: 0 };
   for (const candidate of candidates) {
     if (slice.isOver()) yield;
     counts[chanceOf(candidate)]++;
   }
-  const change = last?.isElection === (leader !== undefined) ? last : undefined;
-  const since = change ? ` since ${timeOf(change.event.atMs)}` : '';
-  const where = environment ? ` in ${environment}` : '';
-  const known = { ...(environment && { environment }), ...(change && { since: formatTimestamp(change.event.atMs) }) };
-  if (leader) {
-    const [instance, token] = [leader.registration.id, leader.leaderToken];
-    const verb = isPast ? (change ? 'had been' : 'was') : change ? 'has been' : 'is';
-    const reason = change ? electionSentenceOf(change.event) : 'Its election is older than the changes that were read.';
-    const text = `Instance ${labelOf(leader)} ${verb} the leader${where}${since}, with the fencing token ${token}. ${reason}`;
-    return { ...known, instance, leader_token: token, text };
-  }
-  if (isPartial && !change) {
-    return { ...known, text: `The changes that were read do not show which instance led${where}.` };
-  }
-  const verb = isPast ? (change ? 'had led' : 'led') : change ? 'has led' : 'leads';
-  const state = `No instance ${verb}${where}${since}${change ? `, when ${lossClauseOf(change)}` : ''}.`;
-  return { ...known, text: isPartial ? state : `${state} ${obstacleOf(counts, change, circumstances)}` };
+  return counts;
 }
 
 function electionSentenceOf({ reason = 'elected' }: RegistryEvent): string {
@@ -179,7 +192,7 @@ function isDeposition({ event: { type, instance, reason } }: Change): boolean {
   return type === 'updated' && reason !== undefined && !instance.maintenance?.draining;
 }
 
-function lossClauseOf(loss: Change): string {
+function lossClauseOf(loss: Change): Wording {
   const { event, instance: leader } = loss;
   const { instance } = event;
   const subject = `instance ${labelOf(leader)}`;
@@ -211,7 +224,7 @@ function obstacleOf({ eligible, ...others }: Counts, loss: Change | undefined, c
     const states = Object.entries(others).flatMap(([state, count]) => (count ? `${count} ${is(count)} ${state}` : []));
     return `A leader must be up and not draining, but of the candidates, ${listOf(states)}.`;
   }
-  const wait = `the election ${isPast ? 'waited' : 'waits'}`;
+  const wait = `The election ${isPast ? 'waited' : 'waits'}`;
   const former = loss?.instance.registration;
   if (
     loss &&
@@ -219,9 +232,9 @@ function obstacleOf({ eligible, ...others }: Counts, loss: Change | undefined, c
     (!isDeposition(loss) || readReason(loss.event.reason)?.kind === 'leader-lost')
   ) {
     const limit = `${former.ttl.unhealthy_after} s after its last heartbeat as the leader`;
-    return sentence(`${wait} until ${former.id} confirms that it has stopped, at most until ${limit}`);
+    return `${wait} until ${former.id} confirms that it has stopped, at most until ${limit}.`;
   }
   return isAfterRestore
-    ? sentence(`${wait} for 30 s after the restore of the registry, because an earlier leader may still run`)
-    : sentence(`${wait} until the previous leader has stopped`);
+    ? `${wait} for 30 s after the restore of the registry, because an earlier leader may still run.`
+    : `${wait} until the previous leader has stopped.`;
 }

@@ -1,15 +1,16 @@
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { type Cause, causes, type Explanation } from '../../../shared/model/causes/explanation.ts';
+import { phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
+import { type Cause, causes } from '../../../shared/model/causes/explanation.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { gapClauseOf, isGap } from './causes.ts';
-import { factsOfRegistry, startMsOf } from './facts.ts';
+import { factsOfRegistry } from './facts.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { findingLast } from './outages.ts';
-import { sentence, timeOf } from './sentences.ts';
+import type { Account } from './present.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The most names of services that are compared with an unknown name. */
@@ -25,36 +26,33 @@ export function* explainingNoOutage(
   { timeline, past, searchedMs, hasEarlier }: Investigation,
   clusterEvents: readonly ClusterEvent[],
   verdict: Verdict | undefined,
-): Sliced<Explanation> {
+): Sliced<Account> {
   const where = environment ? ` in ${environment}` : '';
   const askedMs = atMs ?? nowMs;
   const near = clusterEvents.filter(
-    (event) => startMsOf(event) <= askedMs && Date.parse(event.at) >= askedMs - shortlyMs,
+    ({ at, since = at }) => Date.parse(since) <= askedMs && Date.parse(at) >= askedMs - shortlyMs,
   );
-  const answer = (summary: string) => ({
-    service,
-    summary,
+  const answer = (...history: Wording[]) => ({
+    history,
     facts: timeline.latest ? factsOfRegistry(near) : [],
     affected: [],
   });
-  const since = `since ${timeOf(searchedMs)}`;
   if (!timeline.latest) {
     const isAbroad = verdict?.region !== undefined;
     const isKnown = isAbroad || catalog.has(service) || past.events.length > 0;
     const similar = isKnown ? null : yield* findingSimilar(catalog, service);
-    const unknown = `${verdict ? 'It' : service} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
-    return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
+    const unknown = phrase`${verdict ? 'It' : service} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none since ${timeOf(searchedMs)}.`;
+    return answer(unknown, similar && `Did you mean ${similar}?`);
   }
   if (atMs === undefined) {
     const rest = hasEarlier ? 'Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
     const recentGap = near.findLast(isGap);
-    const but = recentGap ? sentence(gapClauseOf(recentGap)) : '';
     const cause = verdict && recordedCauseOf(verdict);
-    return { ...answer(`${but} ${rest}`.trim()), ...(cause && { cause }) };
+    return { ...answer(recentGap && toSentence(gapClauseOf(recentGap)), rest), ...(cause && { cause }) };
   }
   const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
   if (gap) {
-    const summary = `${sentence(gapClauseOf(gap))} It has no record of ${service} in that time.`;
+    const summary = phrase`${toSentence(gapClauseOf(gap))} It has no record of ${service} in that time.`;
     return { ...answer(summary), cause: 'registry', began_at: gap.since, ended_at: gap.at };
   }
   const hadInstance =
@@ -67,15 +65,15 @@ export function* explainingNoOutage(
   const { downtimes } = timeline;
   const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
   const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];
-  if (timeline.census.alarming.length > 0) return answer(`${service} lacked instances${where} at ${timeOf(atMs)}.`);
-  const sentences = [
+  if (timeline.census.alarming.length > 0)
+    return answer(phrase`${service} lacked instances${where} at ${timeOf(atMs)}.`);
+  return answer(
     hadInstance
-      ? `The history shows no outage of ${service}${where} at ${timeOf(atMs)}.`
-      : `${service} had no instance${where} at ${timeOf(atMs)}, and the history shows none before that.`,
-    ...(before ? [`An earlier outage began at ${timeOf(before.atMs)}.`] : []),
-    ...(after ? [`A later outage began at ${timeOf(after.atMs)}.`] : []),
-  ];
-  return answer(sentences.join(' '));
+      ? phrase`The history shows no outage of ${service}${where} at ${timeOf(atMs)}.`
+      : phrase`${service} had no instance${where} at ${timeOf(atMs)}, and the history shows none before that.`,
+    before && phrase`An earlier outage began at ${timeOf(before.atMs)}.`,
+    after && phrase`A later outage began at ${timeOf(after.atMs)}.`,
+  );
 }
 
 /** The roster knows a failure from before this member's history, as on a member that has received a snapshot. */

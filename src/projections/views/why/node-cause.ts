@@ -1,5 +1,6 @@
 /** Describes a loss that the node of an instance has caused, so that all its services get one explanation. */
 
+import { joinPhrases, type Phrase, phrase, timeOf, typed } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
@@ -10,7 +11,7 @@ import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts
 import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
 import { nodeInstanceOf } from '../nodes.ts';
 import type { Loss } from './losses.ts';
-import { forcedIn, quoted, sentence, timeOf } from './sentences.ts';
+import { forcedIn, quoted } from './sentences.ts';
 
 /** Returns a clause on the node if an instance failed through its node. */
 export function nodeClauseOf({ kind, instance }: Loss): string | undefined {
@@ -50,14 +51,13 @@ function maintenanceOf({ registration, maintenance }: Instance): string {
 }
 
 /** Answers a question about the service whose instances stand for the nodes. */
-export function summaryOfNodes({ node_problems: problems = [] }: Pick<Overview, 'node_problems'>): string {
-  return [
-    'The instances of this service stand for the nodes, which "chora-manifest nodes" lists.',
-    ...problems.map((each) =>
-      sentence(
-        `the node ${each.node} has needed attention since ${timeOf(Date.parse(each.since))}: ${nodeProblemText(each)}`,
-      ),
+export function summaryOfNodes({ node_problems: problems = [] }: Pick<Overview, 'node_problems'>): Phrase {
+  return joinPhrases([
+    phrase`The instances of this service stand for the nodes, which ${typed('command', 'chora-manifest nodes')} lists.`,
+    ...problems.map(
+      (each) =>
+        phrase`The node ${each.node} has needed attention since ${timeOf(Date.parse(each.since))}: ${nodeProblemText(each)}.`,
     ),
-    ...(problems.length === 0 ? ['No node needs attention now.'] : []),
-  ].join(' ');
+    problems.length === 0 && 'No node needs attention now.',
+  ]);
 }

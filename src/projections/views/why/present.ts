@@ -1,10 +1,12 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { Explanation, Fact } from '../../../shared/model/causes/explanation.ts';
+import { type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
+import type { Explanation, Statement } from '../../../shared/model/causes/explanation.ts';
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
 import {
   hasCount,
+  namesEnvironment,
   servingText,
   type Verdict,
   verdictsOutsidePreviews,
@@ -16,25 +18,29 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { FoundFact } from '../facts/scene.ts';
-import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records } from '../verdict/index.ts';
 import { inReportOrder } from '../verdict/needs.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
-import type { CallerGroup } from './caller-groups.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { counted, listOf, quoted, timeOf } from './sentences.ts';
+import { counted, quoted } from './sentences.ts';
 
-/** The fact about the calls also names the callers that began still later. */
-const maxCallerGroups = 3;
+/** These facts are problems even while the verdict is calm, so they come before such a verdict. */
+const problemKinds: readonly FoundFact['kind'][] = ['node', 'silence', 'calls', 'warning', 'dependency'];
 
-/** What the history says. Its `summary` has the recorded facts, and `period` follows the name of the service. */
-export interface Account extends Explanation {
-  readonly period?: string;
-  readonly suspects?: readonly string[];
-  /** Whether the suspects name a release of the last service in `cause_path`. */
-  readonly hasRootRelease?: boolean;
+/** An explanation whose statements have not been joined to a summary yet. */
+export interface Draft extends Omit<Explanation, 'service' | 'summary'> {
+  readonly statements: readonly Statement[];
+}
+
+/** What the history says about a service. */
+export interface Account extends Omit<Draft, 'statements'> {
+  /** The time of an outage that is over, in words that follow the name of the service. */
+  readonly period?: Phrase;
+  /** The sentences on what was recorded, and those on the likely causes. */
+  readonly history: readonly Wording[];
+  readonly guesses?: readonly Wording[];
 }
 
 interface Present {
@@ -46,7 +52,7 @@ interface Present {
   readonly investigation: Investigation;
   /** Whether the investigation has found an outage that has not ended. */
   readonly lasts: boolean;
-  readonly callerGroups: readonly CallerGroup[];
+  readonly hasPastCalls: boolean;
 }
 
 /** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
@@ -62,38 +68,42 @@ export function* focusing(catalog: ReadonlyCatalog, verdict: Verdict, inquiry: I
   return { ...inquiry, ...(isChosen && { environment }), covers: isOfOne ? scope?.covers : undefined };
 }
 
-export function* answeringPresent(
-  present: Present,
-  { period, suspects = [], ...account }: Account,
-): Sliced<Explanation> {
-  const { verdict, facts, inquiry, records } = present;
+/** Omits the pieces that have no text. */
+export function toStatements(kind: Statement['kind'], pieces: readonly Wording[]): Statement[] {
+  return pieces.map((piece) => ({ kind, ...phrase`${piece}` })).filter(({ text }) => text !== '');
+}
+
+export function answerPresent(present: Present, { period, history, guesses = [], ...account }: Account): Draft {
+  const { verdict, facts } = present;
   const sinceMs = sinceMsOf(present);
   // The guesses follow the facts about the dependencies, and come before the advice and the other environments.
   const [ownEnd, othersEnd] = (['dependency', 'environment'] as const).map((first) => {
     const at = facts.findIndex(({ kind }) => serviceFactKinds.indexOf(kind) >= serviceFactKinds.indexOf(first));
     return at < 0 ? facts.length : at;
   });
-  const texts = facts.map(({ text }) => text);
-  const { service } = inquiry;
-  const calls = (yield* findingPastCalls(records, service, inquiry.environment)).map(
-    (each): Fact => ({ kind: 'effect', service, ...each }),
-  );
-  const sentences = [
-    headlineOf(present, sinceMs, facts.length + calls.length > 0),
-    period && `It ${inquiry.environment ? period.replace(` in ${inquiry.environment} `, ' ') : period}`,
-    ...texts.slice(0, ownEnd),
-    account.summary,
-    ...texts.slice(ownEnd, othersEnd),
-    ...suspects,
-    ...texts.slice(othersEnd),
-    ...sentencesOnLocks(present),
+  const leading = verdict.needs_attention
+    ? []
+    : facts.slice(0, othersEnd).filter(({ kind }) => problemKinds.includes(kind));
+  const state = (some: readonly FoundFact[]) =>
+    some.flatMap((fact) => toStatements(fact.kind === 'advice' ? 'advice' : 'fact', [fact]));
+  const stateRest = (from?: number, to?: number) =>
+    state(facts.slice(from, to).filter((fact) => !leading.includes(fact)));
+  const statements = [
+    ...state(leading),
+    ...toStatements('verdict', [headlineOf(present, sinceMs)]),
+    ...toStatements('history', [period && phrase`It ${period}`]),
+    ...stateRest(0, ownEnd),
+    ...toStatements('history', history),
+    ...stateRest(ownEnd, othersEnd),
+    ...toStatements('history', guesses),
+    ...stateRest(othersEnd),
+    ...toStatements('fact', sentencesOnLocks(present)),
   ];
   const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
   return {
     ...account,
-    summary: sentences.filter(Boolean).join(' '),
+    statements,
     ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : {}),
-    facts: [...account.facts, ...calls],
   };
 }
 
@@ -116,29 +126,24 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
   return isState ? outage.begin?.atMs : undefined;
 }
 
-function headlineOf(
-  { verdict, inquiry, investigation, callerGroups }: Present,
-  sinceMs: number | undefined,
-  hasFacts: boolean,
-): string {
+function headlineOf(present: Present, sinceMs: number | undefined): Phrase {
+  const { verdict, inquiry, investigation, facts, hasPastCalls } = present;
   const { service, environment } = inquiry;
   const count = hasCount(verdict) ? servingText(verdict) : '';
   const isOfBase = verdict.environment !== undefined && verdict.environment === baseOf(environment);
   const named = isOfBase || (verdict.others && (verdict.state !== 'up' || count)) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
-    const [first, ...later] = callerGroups.slice(0, maxCallerGroups);
-    const calls = first ? `Calls from ${listOf(first.callers)} to` : 'Calls from';
-    const times = [
-      timeOf(first?.sinceMs ?? sinceMs),
-      ...later.map((each) => `those from ${listOf(each.callers)} since ${timeOf(each.sinceMs)}`),
-    ];
-    return `${calls} ${service}${where} have been failing since ${times.join(', and ')}${count && `, while ${count}`}.`;
+    // The facts name the callers, whose failures can have begun at different times.
+    const direction = verdict.failing_calls?.callers.length ? 'to' : 'from';
+    return phrase`Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `, while ${count}`}.`;
   }
-  const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
+  const words = verdictText(verdict) + (namesEnvironment(verdict) && named === verdict.environment ? '' : where);
+  const hasFacts = facts.length > 0 || hasPastCalls;
   const isCalm = !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && !hasFacts;
-  const calm = isCalm ? `, with no outage since ${timeOf(investigation.searchedMs)}` : '';
-  return `${service} ${sinceMs ? `has been ${words} since ${timeOf(sinceMs)}` : `is ${words}${calm}`}${count && `: ${count}`}.`;
+  const calm = isCalm && phrase`, with no outage since ${timeOf(investigation.searchedMs)}`;
+  const state = sinceMs ? phrase`has been ${words} since ${timeOf(sinceMs)}` : phrase`is ${words}${calm}`;
+  return phrase`${service} ${state}${count && `: ${count}`}.`;
 }
 
 function sentencesOnLocks({ claims, verdict, inquiry }: Present): readonly string[] {

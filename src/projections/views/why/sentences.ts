@@ -1,36 +1,26 @@
-import { listPhrases, type Phrase, phrase, typed } from '../../../shared/base/text/phrases.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
+import { listPhrases, type Phrase, phrase, timeOf, typed } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
-import { defaultWeight, holdersOf } from '../../../shared/replicated/maintenance.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { containerStarting, engineCheckIdOf } from '../../../shared/replicated/nodes/engine-check.ts';
-import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
-import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { continuesDrain, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;
 
-/** Formats a time for a sentence, in a form that `--at` accepts. */
-export function timeOf(epochMs: number): string {
-  return formatTimestamp(epochMs).replace(/\.\d+Z$/, 'Z');
-}
-
-export function sentence(clause: string): string {
-  return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
-}
-
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 export function listOf(names: readonly string[]): string {
-  const shown = names.length > maxNames ? [...names.slice(0, maxNames), `${names.length - maxNames} more`] : names;
-  return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}` : shown.join('');
+  return formatList(names, { most: maxNames });
 }
 
 export function labelOf({ registration }: Instance): string {
@@ -72,111 +62,111 @@ function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'event'>): 
   return `${ofNode}${who}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
 }
 
-/** Returns the subject of a clause about instances, and the form of "was" that fits it. */
-function wordsFor(labels: readonly string[]): readonly [subject: string, was: string] {
-  return labels.length > 1 ? [`instances ${listOf(labels)}`, 'were'] : [`instance ${labels[0]}`, 'was'];
-}
+const conjugateWas = (labels: readonly string[]): string => (labels.length > 1 ? 'were' : 'was');
 
 /**
  * Describes why an instance stopped serving, as a clause that begins in lower case.
  * @param labels all instances that have this reason
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function clauseOf({ kind, instance, event }: Loss, labels = [labelOf(instance)]): string {
-  const [subject, was] = wordsFor(labels);
+export function clauseOf({ kind, instance, event }: Loss, labels = [labelOf(instance)]): Phrase {
+  const [subject, was] = [nameInstances(labels), conjugateWas(labels)];
   const { source } = instance.registration;
   switch (kind) {
     case 'crash':
-      return `${subject} ${crashText(event?.reason)}`;
-    case 'check': {
-      const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
-      if (id === engineCheckIdOf(instance.registration.compat?.consul.id ?? '')) {
-        if (output === containerStarting.output) return `the container of ${subject} was still starting`;
-        // A registration has only the status of a check, and its output follows with the next write.
-        if (!output) return `the container of ${subject} had not been reported as ready yet`;
-      }
-      if (nodeNameOf(instance.registration) !== undefined) {
-        const result = output ? ` with ${quoted(output)}` : '';
-        return `the check ${shortLine(id, maxQuotedCharacters)} of ${subject} failed${result}`;
-      }
-      // A check of Consul's API is critical until its first report.
-      if (type === 'ttl' && !output && event?.type === 'registered') return `${subject} had not reported its ttl check`;
-      const where = target && labels.length === 1 ? ` (${shortLine(target, maxQuotedCharacters)})` : '';
-      return `the ${type} check of ${subject}${where} failed${output ? ` with ${quoted(output)}` : ''}`;
-    }
+      return phrase`${subject} ${crashText(event?.reason)}`;
+    case 'check':
+      return describeFailedCheck({ instance, event }, labels);
     case 'heartbeats':
-      return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
+      return phrase`${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
     case 'drain':
-      return `${subject} ${was} drained${drainDetailsOf({ instance, event })}`;
+      return phrase`${subject} ${was} drained${drainDetailsOf({ instance, event })}`;
     case 'stop':
-      return event ? removalClauseOf(event, labels) : `${subject} ${was} removed`;
+      return event ? removalClauseOf(event, labels) : phrase`${subject} ${was} removed`;
     case 'restart':
-      return `the status of ${subject} became unknown`;
+      return phrase`the status of ${subject} became unknown`;
     case 'reported':
-      return `the source ${source} reported ${subject} as unhealthy`;
+      return phrase`the source ${source} reported ${subject} as unhealthy`;
     case 'unconfirmed':
       if (event?.type === 'expired') return removalClauseOf(event, labels);
       return event && isSourceExpiry(event)
-        ? `the source ${source} was not renewed, so the status of ${subject} became unknown`
-        : `the source ${source} had not confirmed the status of ${subject}`;
+        ? phrase`the source ${source} was not renewed, so the status of ${subject} became unknown`
+        : phrase`the source ${source} had not confirmed the status of ${subject}`;
     case 'unchecked': {
       const output = instance.checks?.find(({ status }) => status === 'unknown')?.output;
-      return `a check of ${subject} had no result${output ? `: ${quoted(output)}` : ''}`;
+      return phrase`a check of ${subject} had no result${output ? `: ${quoted(output)}` : ''}`;
     }
   }
 }
 
-export function removalClauseOf(event: RegistryEvent, labels = [labelOf(event.instance)]): string {
+function describeFailedCheck({ instance, event }: Pick<Loss, 'instance' | 'event'>, labels: readonly string[]): Phrase {
+  const subject = nameInstances(labels);
+  const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
+  if (id === engineCheckIdOf(instance.registration.compat?.consul.id ?? '')) {
+    if (output === containerStarting.output) return phrase`the container of ${subject} was still starting`;
+    // A registration has only the status of a check, and its output follows with the next write.
+    if (!output) return phrase`the container of ${subject} had not been reported as ready yet`;
+  }
+  const result = output && ` with ${quoted(output)}`;
+  if (nodeNameOf(instance.registration) !== undefined)
+    return phrase`the check ${shortLine(id, maxQuotedCharacters)} of ${subject} failed${result}`;
+  // A check of Consul's API is critical until its first report.
+  if (type === 'ttl' && !output && event?.type === 'registered')
+    return phrase`${subject} had not reported its ttl check`;
+  const where = target && labels.length === 1 && ` (${shortLine(target, maxQuotedCharacters)})`;
+  return phrase`the ${type} check of ${subject}${where} failed${result}`;
+}
+
+export function removalClauseOf(event: RegistryEvent, labels = [labelOf(event.instance)]): Phrase {
   const { type, instance, reason } = event;
-  const [subject, was] = wordsFor(labels);
+  const [subject, was] = [nameInstances(labels), conjugateWas(labels)];
   const { source } = instance.registration;
-  if (isSourceExpiry(event)) return `${subject} ${was} removed, because the source ${source} was not renewed`;
+  if (isSourceExpiry(event)) return phrase`${subject} ${was} removed, because the source ${source} was not renewed`;
   if (source !== undefined && type === 'deregistered') {
     return event.actor === `source ${source}`
-      ? `the source ${source} removed ${subject}`
-      : `${subject} ${was} removed when the source ${source} was deleted${byWhom(event)}`;
+      ? phrase`the source ${source} removed ${subject}`
+      : phrase`${subject} ${was} removed when the source ${source} was deleted${byWhom(event)}`;
   }
   if (type === 'expired') {
-    return `${subject} ${was} removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
+    return phrase`${subject} ${was} removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }
-  if (type !== 'deregistered') return `${subject} ${was} moved to another environment${byWhom(event)}`;
-  if (isCrash(event)) return `${subject} ${crashText(reason)}`;
-  const ofAgent = isHosted(instance.registration) && agentEndingText(reason);
-  if (ofAgent) return `${subject} ${ofAgent.replace(/^was\b/, was)}`;
+  if (type !== 'deregistered') return phrase`${subject} ${was} moved to another environment${byWhom(event)}`;
+  if (isCrash(event)) return phrase`${subject} ${crashText(reason)}`;
+  const ofAgent = isHosted(instance.registration) && agentEndingText(reason, was);
+  if (ofAgent) return phrase`${subject} ${ofAgent}`;
   const kind = readReason(reason)?.kind;
-  if (kind === 'exit') return `${subject} ended with exit code 0, and ${was} deregistered${byWhom(event)}`;
-  if (kind === 'stopped') return `${subject} ${was} ${reason}, and deregistered${byWhom(event)}`;
-  return `${subject} ${was} deregistered${byWhom(event)}${withReason(reason)}`;
+  if (kind === 'exit') return phrase`${subject} ended with exit code 0, and ${was} deregistered${byWhom(event)}`;
+  if (kind === 'stopped') return phrase`${subject} ${was} ${reason}, and deregistered${byWhom(event)}`;
+  return phrase`${subject} ${was} deregistered${byWhom(event)}${withReason(reason)}`;
 }
 
 /** A host agent only reports these ends, so its address or its token would name the wrong actor. */
-function agentEndingText(reason: string | undefined): string | undefined {
+function agentEndingText(reason: string | undefined, was: string): string | undefined {
   switch (readReason(reason)?.kind) {
     case 'exit':
       return `ended with ${reason}`;
     case 'stopped':
     case 'stopped-before-boot':
-      return `was ${reason}`;
+      return `${was} ${reason}`;
     case 'container-gone':
       return 'lost its container, and the agent does not know whether it crashed or was stopped';
     case 'container-killed-or-stopped':
       return 'ended with exit code 137, and the engine does not say whether it was killed or a stop timed out';
     case 'container-changed':
     case 'containers-disabled':
-      return `was removed, since ${reason}`;
+      return `${was} removed, since ${reason}`;
     default:
       return undefined;
   }
 }
 
-function crashText(reason = ''): string {
+export function crashText(reason = ''): string {
   if (readReason(reason)?.kind === 'out-of-memory') return 'ran out of memory';
   return `crashed with ${shortLine(reason, maxQuotedCharacters)}`;
 }
 
 /** Describes missing heartbeats of an instance that may have sent some, which were refused. */
-export function silenceClauseOf({ registration, lastHeartbeatMs }: Instance): string {
-  return `the registry accepted no heartbeat of instance ${instanceLabel(registration)} after ${timeOf(lastHeartbeatMs)}`;
+export function silenceClauseOf({ registration, lastHeartbeatMs }: Instance): Phrase {
+  return phrase`the registry accepted no heartbeat of instance ${instanceLabel(registration)} after ${timeOf(lastHeartbeatMs)}`;
 }
 
 /** Describes refused heartbeats with their address. It does not claim that the instance itself sent them. */
@@ -191,24 +181,6 @@ export function refusalClauseOf(
     : `the registry refused heartbeats from ${address} that may be those of instance ${instanceLabel(registration)}, ${reason}`;
 }
 
-export function releaseClauseOf({ event, previousVersion }: Release): string {
-  const { version } = event.instance.registration;
-  const previous = statedVersion(previousVersion);
-  return `version ${version} was registered${byWhom(event)}${previous ? ` to follow ${previous}` : ''}`;
-}
-
-/** Describes a change of an instance's registration or weight. It returns `null` for any other event. */
-export function updateClauseOf(event: RegistryEvent): string | null {
-  const fields = changedFieldsOf(event);
-  if (fields.length === 0) return null;
-  return `instance ${labelOf(event.instance)} got a change of its ${listOf(fields)}${byWhom(event)}`;
-}
-
-export function changedFieldsOf({ type, instance, previous }: RegistryEvent): string[] {
-  if (type !== 'updated' || !previous) return [];
-  const fields: string[] = (['interfaces', 'metadata', 'checks', 'ttl'] as const).filter(
-    (field) => JSON.stringify(instance.registration[field]) !== JSON.stringify(previous.registration[field]),
-  );
-  const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
-  return weight === previousWeight ? fields : [...fields, 'weight'];
+export function releaseClauseOf({ event }: Release): string {
+  return `version ${event.instance.registration.version} was deployed`;
 }

@@ -27,15 +27,10 @@ const spreadMs = 3_600_000;
 /** Failures within this time of each other count as simultaneous. */
 export const togetherMs = 60_000;
 
-/** A region is named only if this many services failed there together, as in the overview. */
-const minServicesOfRegion = 3;
-
 /** What happened to other services during an outage. */
 export interface OutageSurroundings {
   /** The first failure of each dependent that failed during the outage, oldest first. */
   readonly affected: readonly Loss[];
-  /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
-  readonly region: { readonly name: string; readonly others: readonly string[] } | undefined;
   /** The failures of all services that were read, and the services that need this one, directly or not. */
   readonly failures: readonly Loss[];
   readonly dependents: ReadonlySet<string>;
@@ -52,7 +47,7 @@ export async function findSurroundings(
   const { reader, catalog } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;
-  if (!event) return { affected: [], region: undefined, failures: [], dependents: new Set(), together: [] };
+  if (!event) return { affected: [], failures: [], dependents: new Set(), together: [] };
   const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
   const share = (part: number) => ({ left: budget.left * part });
   const from = event.revision;
@@ -90,8 +85,7 @@ export async function findSurroundings(
   }
   const silence = await reader.run(findingSharedSilence(loss, failures));
   const together = await reader.run(findingTogether(loss, failures));
-  const region = findRegion(loss, together, affected);
-  return { affected: [...affected.values()], silence, failures, dependents, together, region };
+  return { affected: [...affected.values()], silence, failures, dependents, together };
 }
 
 /** A large fleet has a failure in every minute. So the window shrinks until chance fills it once in twenty times. */
@@ -185,17 +179,4 @@ function* findingFirstOfEach(
     if (!first.has(nameOf(failure)) && isWanted(failure)) first.set(nameOf(failure), failure);
   }
   return first;
-}
-
-function findRegion(
-  loss: Loss,
-  together: readonly Loss[],
-  affected: ReadonlyMap<string, Loss>,
-): OutageSurroundings['region'] {
-  const name = loss.instance.registration.metadata.region;
-  if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;
-  const placed = together.filter(({ kind, instance }) => kind !== 'crash' && instance.registration.metadata.region);
-  const others = placed.filter(({ instance }) => instance.registration.metadata.region === name).map(nameOf);
-  const isRegional = others.length + 1 >= minServicesOfRegion && others.length > 2 * (placed.length - others.length);
-  return isRegional && others.some((other) => !affected.has(other)) ? { name, others } : undefined;
 }

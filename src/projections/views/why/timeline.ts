@@ -59,7 +59,6 @@ export class Timeline {
   readonly spans: Span[] = [];
   /** What the rosters said at the time of the question. */
   census: RosterCounts = { serving: 0, usual: 0, vacancies: [], alarming: [] };
-  readonly releases: Release[] = [];
   /** The crash loops that the rosters have found. The key is the time of the first failure, and the value that of the latest. */
   readonly loops = new Map<number, number>();
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
@@ -208,7 +207,6 @@ export class Timeline {
     if (!instances || !this.#instancesOfVersion.get(previousVersion ?? '')) this.#version = version;
     if (instances || previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
     const release = { event, previousVersion };
-    this.releases.push(release);
     const isRollback =
       instances === 0 && semver.valid(previousVersion) && semver.parse(version)?.compare(previousVersion) === -1;
     if (isRollback) this.#suspects.delete(version);

@@ -1,6 +1,7 @@
 /** This file shapes what an agent sees of the history: changes, events of the registry itself, and explanations. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Phrase } from '../../../shared/base/text/phrases.ts';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
@@ -53,16 +54,17 @@ export function clusterEventOf({ at, since, type, member, text }: ClusterEvent):
   return { at, since, type, member, text: cut(text, maxSentenceCharacters) };
 }
 
-/** The summary states the current facts, so their list is omitted. */
-export function explanationOf({ current_facts: _, ...explanation }: Explanation): ToolOutput {
+/** The summary has the current facts and the statements, so their lists are omitted. */
+export function explanationOf({ current_facts: _, statements: _statements, ...explanation }: Explanation): ToolOutput {
   return {
     ...explanation,
     summary: cut(explanation.summary, 2 * maxSentenceCharacters),
-    facts: explanation.facts.map((fact) => ({
-      ...fact,
-      actor: cut(fact.actor),
-      text: cut(fact.text, maxSentenceCharacters),
-    })),
-    leaders: explanation.leaders?.map((each) => ({ ...each, text: cut(each.text, maxSentenceCharacters) })),
+    facts: explanation.facts.map((fact) => ({ ...cutText(fact), actor: cut(fact.actor) })),
+    changes: explanation.changes?.map((row) => ({ ...cutText(row), actors: row.actors?.map((actor) => cut(actor)) })),
+    leaders: explanation.leaders?.map(cutText),
   };
+}
+
+function cutText({ parts: _, ...item }: Phrase): ToolOutput {
+  return { ...item, text: cut(item.text, maxSentenceCharacters) };
 }

@@ -1,3 +1,4 @@
+import type { Phrase } from '../../base/text/phrases.ts';
 import type { Verdict } from '../verdict.ts';
 import type { ServiceFact } from './service-facts.ts';
 
@@ -52,8 +53,71 @@ export interface Fact {
   readonly text: string;
 }
 
+/** What a row in the table of changes records. */
+export const changeKinds = [
+  /** Instances registered, and took the place of no other instance. */
+  'added',
+  /** Instances of the same version registered again, under the id or at the address of earlier ones. */
+  'restart',
+  /** Instances got the version `after`. */
+  'release',
+  /** Instances got another address. */
+  'address',
+  /** Instances moved to the environment `after`. */
+  'move',
+  /** Instances got other metadata, checks, lease times or weights. */
+  'update',
+  'stop',
+  'drain',
+  'undrain',
+  'crash',
+  /** Instances failed a check, sent no heartbeat, or were reported as unhealthy by their source. */
+  'failure',
+  /** Instances that had failed became healthy again. */
+  'recovery',
+  /** A node rebooted. */
+  'boot',
+  /** Somebody stated how many instances should serve. */
+  'expected',
+  /** The registry itself was disturbed, for example by a time without a leader. */
+  'registry',
+] as const;
+
+/** One row in the table of changes. It stands for all equal changes of one subject, and claims no cause. */
+export interface RecordedChange {
+  /** The time of the first of the equal changes. */
+  readonly at: string;
+  /** The time of the last one. It is absent if that is `at` too. */
+  readonly until?: string | undefined;
+  /** A later release can add kinds. */
+  readonly kind: (typeof changeKinds)[number];
+  /** What has changed, for people: the name of a service, "node" or "registry". */
+  readonly subject: string;
+  /** The service, or at most 20 nodes, that have changed. Both are absent for the registry itself. */
+  readonly service?: string | undefined;
+  readonly nodes?: readonly string[] | undefined;
+  /** The ids of at most 20 instances that have changed, and the number of all. */
+  readonly instances?: readonly string[] | undefined;
+  readonly instances_total?: number | undefined;
+  /** The version, the environment or the address before and after the change, if all the instances share it. */
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+  /** At most 20 of those who requested the changes, as in the history. The field is absent if nobody did. */
+  readonly actors?: readonly string[] | undefined;
+  /** The change in a few words. It can contain text from clients, such as the output of a check. */
+  readonly text: string;
+}
+
+export const statementKinds = ['verdict', 'fact', 'history', 'advice'] as const;
+
+/** One part of the summary of an explanation. */
+export interface Statement extends Phrase {
+  /** `fact` and `advice` are current facts, and `history` is what the history adds. A later release can add kinds. */
+  readonly kind: (typeof statementKinds)[number];
+}
+
 /** Says which instance leads a service in one environment, or why none does. */
-export interface Leadership {
+export interface Leadership extends Phrase {
   /** The environment is absent for the candidates that have none. */
   readonly environment?: string | undefined;
   /** The id of the instance that leads. It is absent if no instance leads. */
@@ -71,6 +135,8 @@ export interface Explanation {
   readonly service: string;
   /** The answer in a few sentences. It also says so if there was no outage, or if the history has no cause. */
   readonly summary: string;
+  /** The parts of the summary in their order. Members of earlier releases omit the field. */
+  readonly statements?: readonly Statement[] | undefined;
   /** The present verdict on the service. It is absent if the query asks about an earlier time. */
   readonly verdict?: Verdict | undefined;
   /** The current facts about the service, which the summary states too. The field is absent without any, and if the query asks about an earlier time. */
@@ -87,8 +153,19 @@ export interface Explanation {
   readonly cause_path?: readonly string[] | undefined;
   /** The facts, oldest first. */
   readonly facts: readonly Fact[];
+  /** At most ten changes from shortly before and during the problem, oldest first. The field is absent without any. */
+  readonly changes?: readonly RecordedChange[] | undefined;
+  /** If `changes` may lack some changes, the history has all of them from this time on. */
+  readonly more_changes_since?: string | undefined;
   /** The services that depend on this service, directly or not, and that failed during its outage. */
   readonly affected: readonly string[];
   /** The service's leader in each environment that has candidates. The field is absent, and never empty, without candidates. */
   readonly leaders?: readonly Leadership[] | undefined;
+}
+
+export type ShownRow = Pick<RecordedChange, 'at' | 'until' | 'subject' | 'actors' | 'text'>;
+
+/** Returns the rows of the table. Without changes, as from a member of an earlier release, the table shows the facts. */
+export function listRows({ changes, facts }: Explanation): readonly ShownRow[] {
+  return changes ?? facts.map((fact) => ({ ...fact, subject: fact.service ?? 'registry' }));
 }

@@ -1,7 +1,7 @@
 import { useRef } from 'preact/hooks';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
-import { withLocalTimes } from '../../parts/time.tsx';
+import { reportText } from '../../parts/report-text.tsx';
 import './sections.css';
 
 interface LeadersProps {
@@ -19,10 +19,10 @@ export function Leaders({ name, isHeld }: LeadersProps) {
   if (!leaders) return null;
   return (
     <ul class="leaders" aria-label="Leaders of this service">
-      {leaders.map(({ environment = '', instance, text }) => (
+      {leaders.map(({ environment = '', instance, ...words }) => (
         <li key={environment} class={instance ? '' : 'warn'}>
           <Icon name={instance ? 'leader' : 'unhealthy'} isNamed={false} />
-          <bdi>{withLocalTimes(text)}</bdi>
+          <bdi>{reportText(words)}</bdi>
         </li>
       ))}
     </ul>

@@ -1,10 +1,10 @@
-import type { Explanation } from '../../../shared/model/causes/explanation.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
+import { type Explanation, listRows } from '../../../shared/model/causes/explanation.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict } from '../../parts/shown-verdict.ts';
-import { clockTime, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
+import { clockTime, exactTime, secondsSince } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { linesOf } from './why-lines.ts';
 import './sections.css';
 
 /** The page explains an outage for this long after its end, so that the morning shift sees what happened at night. */
@@ -19,8 +19,9 @@ interface WhyProps {
 
 /** Shows the current facts about a service and its recent outage, as `chora-manifest why` does. */
 export function Why({ explanation, hasProblem }: WhyProps) {
-  const { began_at, ended_at, cause, verdict, current_facts, facts, affected } = explanation;
-  const lines = linesOf(explanation);
+  const { began_at, ended_at, cause, verdict, current_facts, affected, summary, statements } = explanation;
+  // The page shows the verdict and the advice in other places. A member of an earlier release sends only the summary.
+  const lines = statements?.filter(({ kind }) => kind !== 'verdict' && kind !== 'advice') ?? [{ text: summary }];
   // An outage has no start if it began before the history.
   const lasts = hasProblem || Boolean(!ended_at && (began_at || cause));
   const isRecent = ended_at !== undefined && secondsSince(ended_at) < recentSeconds;
@@ -41,7 +42,7 @@ export function Why({ explanation, hasProblem }: WhyProps) {
           <bdi>{reportText(line)}</bdi>
         </p>
       ))}
-      {facts.length > 0 && <Events facts={facts} />}
+      <Changes explanation={explanation} />
       {affected.length > 0 && (
         <p>
           {'Affected: '}
@@ -53,24 +54,32 @@ export function Why({ explanation, hasProblem }: WhyProps) {
   );
 }
 
-/** The events repeat the facts above them with their times, so they are folded away. */
-function Events({ facts }: Pick<Explanation, 'facts'>) {
+function Changes({ explanation }: Pick<WhyProps, 'explanation'>) {
+  const [rows, since] = [listRows(explanation), explanation.more_changes_since];
+  if (rows.length === 0) return null;
   return (
-    <details>
-      <summary class="soft">Recorded events</summary>
-      <ol>
-        {facts.map(({ at, actor, text }, i) => (
-          <li key={i}>
-            <time class="soft" dateTime={at} title={exactTime(at)}>
-              {clockTime(at)}
-            </time>
-            <span>
-              <bdi>{withLocalTimes(text)}</bdi>
-              {actor && !text.includes(actor) && <span class="soft"> By {actor}.</span>}
-            </span>
-          </li>
+    <table>
+      {since && <caption class="soft">The timeline has more changes since {clockTime(since)}.</caption>}
+      <thead>
+        <tr>
+          {['Time', 'Subject', 'By', 'Change'].map((title) => (
+            <th key={title}>{title}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map(({ at, until = at, subject, actors = [], text }, i) => (
+          <tr key={i}>
+            {[[...new Set([at, until].map(clockTime))].join('–'), subject, formatList(actors, { most: 1 }), text].map(
+              (cell, column) => (
+                <td key={column} class="text">
+                  <bdi>{cell}</bdi>
+                </td>
+              ),
+            )}
+          </tr>
         ))}
-      </ol>
-    </details>
+      </tbody>
+    </table>
   );
 }

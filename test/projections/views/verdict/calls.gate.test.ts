@@ -46,7 +46,7 @@ test('every report shows who saw which instance fail', async () => {
   const text = '20 of 20 calls from portal and shop to billing-1 got 503. Calls to billing-2 work.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
-    `Calls from portal and shop to billing have been failing since TIME, while 2 instances are serving. ${text}`,
+    `Calls to billing have been failing since TIME, while 2 instances are serving. ${text}`,
   );
   expect(renderOverview(overview, false)).toContain(text);
   expect(remarksOf(verdict)).toEqual([text]);
@@ -66,7 +66,7 @@ test('why names a release whose instances fail their callers, unless one of them
   report('shop', { 'billing-1': '500', 'billing-2': '500' });
   expect(await whyOf(world, 'billing')).toMatchObject({
     cause: 'release',
-    summary: expect.stringMatching(/got 500\. Version 2\.0\.0 .* That release is the likely cause\.$/),
+    summary: expect.stringMatching(/got 500\. Version 2\.0\.0 .* Version 2\.0\.0 is the likely cause\.$/),
   });
 });
 

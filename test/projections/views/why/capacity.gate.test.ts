@@ -102,7 +102,7 @@ describe('a dependency', () => {
     stage.start('db/own', { environment: 'production' });
     stage.start('web', { environment: 'production', dependencies: ['db'] });
     stage.wait(900);
-    stage.wait(40, 'db/own');
+    stage.wait(30, 'db/own');
     stage.lapse('db/own');
     stage.crash('web');
     expect((await stage.why('web')).cause).toBe('dependency');

@@ -116,14 +116,6 @@ describe('one service', () => {
     await expectWhy('api', undefined, 'api is up in staging', { environment: 'staging' });
     await expectWhy('api', undefined, 'has no instance in development', { environment: 'development' });
   });
-
-  test('names the region in which other services failed too', async () => {
-    const names = ['api', 'db', 'web'];
-    for (const name of names) stage.start(name, { region: 'eu-1' });
-    stage.wait(30, ...names);
-    for (const name of names) stage.lapse(name);
-    await expectWhy('db', 'heartbeats', 'Instances of api and web failed at about the same time in the region "eu-1"');
-  });
 });
 
 describe('releases', () => {
@@ -147,13 +139,13 @@ describe('releases', () => {
     stage.stop('api/old');
     stage.start('api/new', { version: '2.0.0', hasCheck: true });
     stage.report('api/new', 'critical', 'HTTP 500');
-    await expectWhy('api', 'release', 'Version 2.0.0 was registered by deploy (10.0.0.7) to follow 1.0.0');
+    await expectWhy('api', 'release', 'Version 2.0.0 is the likely cause.');
   });
 
   test('blames a version that failed before the old version was stopped', async () => {
     stage.start('api/new', { version: '2.0.0' });
     stage.crash('api/new');
-    await expectWhy('api', undefined, 'instance new crashed with exit code 7. Version 2.0.0 was registered');
+    await expectWhy('api', undefined, 'instance new crashed with exit code 7. Version 2.0.0 was deployed');
     stage.stop('api/old');
     await expectWhy('api', 'release', 'api is not running.');
   });
@@ -163,7 +155,7 @@ describe('releases', () => {
     stage.wait(10);
     stage.crash('api/old');
     stage.crash('api/new');
-    await expectWhy('api', 'crash', 'because instance old of version 1.0.0 failed');
+    await expectWhy('api', 'crash', 'Instance new crashed');
     stage.start('api/new', { version: '3.0.0' });
     stage.drain('api/new');
     await expectWhy('api', 'drain', 'drained');

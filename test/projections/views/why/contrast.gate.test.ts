@@ -24,6 +24,7 @@ function crash(ids: string): void {
 async function expectCleared(cause: string, text: RegExp): Promise<void> {
   const why = await stage.why('web');
   expect(why.summary).toMatch(text);
+  expect(why.summary).not.toContain('the likely cause');
   expect([why.cause, why.likely_causes]).toEqual([cause, undefined]);
 }
 
@@ -41,7 +42,7 @@ describe('a release', () => {
     release('2.0.0');
     crash('abc');
     stage.crash('api');
-    await expectCleared('crash', /Version 2.0.0 .* because instance a of api failed/);
+    await expectCleared('crash', /Version 2.0.0 .* Instances of api failed at about the same time/);
   });
 
   test('is not cleared by a crash 30 s later in a fleet where something fails in every minute', async () => {
@@ -70,7 +71,7 @@ describe('a release', () => {
     crash('ab');
     expect((await stage.why('web')).cause).toBe('release');
     stage.wait(240);
-    await expectCleared('crash', /Version 2.0.0 .* because instance c kept serving with that version/);
+    await expectCleared('crash', /Version 2.0.0 was deployed/);
   });
 
   test('is no suspect if it is a rollback to a release candidate', async () => {
@@ -93,12 +94,12 @@ test('a dependency is cleared by an instance that serves without it', async () =
   stage.wait(5);
   crash('ab');
   stage.wait(200);
-  await expectCleared('crash', /db is down. The failure of db may not be the cause, because instance c kept serving/);
+  await expectCleared('crash', /db is down/);
 });
 
 test('a dependency and a release can both be likely', async () => {
-  stage.stop('db');
   release('2.0.0');
+  stage.stop('db');
   crash('abc');
   expect((await stage.why('web')).likely_causes).toEqual(['dependency', 'release']);
 });
@@ -109,5 +110,6 @@ test('the registry is cleared by an instance that has reconnected', async () => 
   stage.beat('web/c');
   stage.wait(31);
   for (const id of 'ab') stage.lapse(`web/${id}`);
-  await expectCleared('heartbeats', /The registry was down .* because instance c kept serving/);
+  await expectCleared('heartbeats', /sent no heartbeat/);
+  expect((await stage.why('web')).changes).toContainEqual(expect.objectContaining({ kind: 'registry' }));
 });

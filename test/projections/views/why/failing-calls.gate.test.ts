@@ -81,7 +81,7 @@ describe('the beginning of an outage of calls', () => {
     world.call({ shop: { [placeOf(1).id]: got500, [placeOf(2).id]: got500 } });
     const { began_at, cause, summary } = await why('pay');
     expect([began_at, cause]).toEqual([since, undefined]);
-    expect(summary).toContain('Version 1.0.1 was registered');
+    expect(summary).toContain('Version 1.0.1 was deployed');
   });
 
   test('stays while the failing site takes minutes to restart, and for hours after that', async () => {
@@ -158,18 +158,11 @@ describe('the beginning of an outage of calls', () => {
     expect(await factsOf('tax', 'calls')).toContainEqual(expect.objectContaining({ environment: 'staging', at }));
   });
 
-  test.each([
-    [1, (first: string) => `Calls from admin and shop to pay have been failing since ${first}, while`],
-    [
-      6,
-      (first: string, later: string) =>
-        `Calls from shop to pay have been failing since ${first}, and those from admin since ${later}, while`,
-    ],
-  ])('is stated truly for a caller that joins after %i reports', async (reports, headline) => {
-    const first = world.call(payFails, reports);
-    const later = world.call({ ...payFails, admin: { 'pay-1': got500, 'pay-2': got500 } });
+  test('is that of the first caller, so the headline names no caller that has joined later', async () => {
+    const first = world.call(payFails, 6);
+    world.call({ ...payFails, admin: { 'pay-1': got500, 'pay-2': got500 } });
     const { summary, began_at } = await why('pay');
-    expect(summary).toContain(headline(`${first.slice(0, 19)}Z`, `${later.slice(0, 19)}Z`));
+    expect(summary).toContain(`Calls to pay have been failing since ${first.slice(0, 19)}Z, while`);
     expect(began_at).toBe(first);
   });
 
@@ -212,13 +205,13 @@ describe('a release after one instance has long failed', () => {
     ['only the other one', [2], 3],
     ['both', [1, 2], 3],
     ['both, 20 minutes ago', [1, 2], 120],
-  ])('is the likely cause of the spread if it has replaced %s', async (_, replaced, reports) => {
+  ])('is in the table of changes if it has replaced %s', async (_, replaced, reports) => {
     const since = world.call(oneFails, 120);
     for (const n of replaced) restart(n, { version: '2.0.0' });
     world.call(payFails, reports);
-    const { began_at, cause, summary } = await why('pay');
-    expect([began_at, cause]).toEqual([since, 'release']);
-    expect(summary).toContain('That release is the likely cause of the later failures at pay-2.');
+    const answer = await why('pay');
+    expect(answer).toMatchObject({ began_at: since, changes: [{ kind: 'release', after: '2.0.0' }] });
+    expect(answer).not.toHaveProperty('cause');
   });
 });
 
@@ -283,20 +276,12 @@ describe('the search for causes', () => {
     });
   });
 
-  test('leads to a dependency that crashed long before the first caller started', async () => {
-    needDatabase();
-    world.crash('db/db-1');
-    world.wait(900);
-    world.start('job/job-1');
-    world.call({ job: { 'pay-1': got500, 'pay-2': got500 } });
-    expect(await why('pay')).toMatchObject({ cause: 'dependency', cause_path: ['pay', 'db'] });
-  });
-
   test.each<[string, string, () => unknown]>([
     ['has run all the time', 'shop', () => {}],
     ['has only restarted', 'shop', () => [world.stop('shop/shop-1', 'exit code 0'), world.start('shop/shop-1')]],
     ['is not registered', 'desk', () => {}],
-  ])('doubts a dependency that crashed long before, if the caller %s', async (_, caller, stage) => {
+    ['has just started', 'job', () => world.start('job/job-1')],
+  ])('only dates a dependency that crashed long before, if the caller %s', async (_, caller, stage) => {
     needDatabase();
     world.crash('db/db-1');
     world.wait(900);
@@ -304,7 +289,7 @@ describe('the search for causes', () => {
     world.call({ [caller]: { 'pay-1': got500, 'pay-2': got500 } });
     const { cause, summary } = await why('pay');
     expect(cause).toBeUndefined();
-    expect(summary).toContain('The failure of db may not be the cause, because it began over 10 minutes before');
+    expect(summary).toMatch(/db went down at \S+, and pay began to fail at /);
   });
 
   test.each<[string, () => unknown, string | undefined]>([
@@ -323,7 +308,7 @@ describe('the search for causes', () => {
     world.call({ job: { 'pay-1': got500, 'pay-2': got500 } });
     const { cause, cause_path, summary } = await why('pay');
     expect([cause, cause_path]).toEqual([expected, undefined]);
-    expect(summary).not.toContain('may not be');
+    expect(summary).not.toContain('is its dependency');
   });
 
   test.each<[string, () => unknown]>([
@@ -342,10 +327,7 @@ describe('the search for causes', () => {
     world.crash('db/db-1');
     world.call({ shop: { 'pay-1': got500, 'pay-2': {} } });
     const { cause, summary } = await why('pay');
-    expect([cause, summary]).toEqual([
-      undefined,
-      expect.stringContaining('because instance pay-2 has no such failures'),
-    ]);
+    expect([cause, summary]).toEqual([undefined, expect.stringContaining('Its dependency db is down.')]);
   });
 
   test('does not suspect calls that began to fail later', async () => {
@@ -368,31 +350,9 @@ describe('a change just before the trouble', () => {
   test('is stated in the reports on both ends if it is a restart with the same version', async () => {
     restart(2);
     world.call({ shop: { 'pay-2': got500 } });
-    expect(await factsOf('pay', 'new_registration')).toMatchObject([{ kind: 'change', instances: ['pay-2'] }]);
-    expect(await factsOf('shop', 'new_registration')).toMatchObject([{ service: 'pay', instances: ['pay-2'] }]);
+    for (const service of ['pay', 'shop'])
+      expect((await why(service)).changes).toMatchObject([{ kind: 'restart', service: 'pay', instances: ['pay-2'] }]);
     expect(await why('pay')).not.toHaveProperty('cause');
-  });
-
-  test('does not take an added instance for a restarted one', async () => {
-    restart(2, { id: 'pay-20', host: '10.0.2.2' });
-    world.start('pay/pay-3', { host: '10.0.1.3' });
-    world.call({ shop: { 'pay-1': got500 } });
-    expect(await factsOf('pay', 'new_registration')).toMatchObject([{ instances: ['pay-20'] }]);
-  });
-
-  test('is stated if it is a release of the caller', async () => {
-    world.start('shop/shop-1', { version: '2.0.0' });
-    world.call(payFails);
-    expect((await why('pay')).summary).toContain('In shop, version 2.0.0 was registered');
-  });
-
-  test.each<[string, () => unknown]>([
-    ['without any trouble', () => restart(2)],
-    ['long before the trouble', () => [restart(2), world.wait(700), world.call(payFails)]],
-    ['after its beginning', () => [world.call(payFails), restart(2), world.call(payFails)]],
-  ])('is no restart %s', async (_, stage) => {
-    stage();
-    expect(await factsOf('pay', 'new_registration')).toEqual([]);
   });
 
   test('is stated if it is an outage of a dependency that is over', async () => {

@@ -28,9 +28,7 @@ test('names the leader, its token, and the time and the reason of its election',
   const since = stage.now;
   stage.wait(5);
   const leader_token = stage.state.catalog.find('billing', 'b')?.leaderToken;
-  expect((await stage.why('billing')).leaders).toEqual([
-    { instance: 'b', leader_token, since, text: expect.any(String) },
-  ]);
+  expect((await stage.why('billing')).leaders).toMatchObject([{ instance: 'b', leader_token, since }]);
   expect(await textsOf(stage)).toEqual([
     'Instance b has been the leader since TIME, with the fencing token N. It was elected because a was drained.',
   ]);

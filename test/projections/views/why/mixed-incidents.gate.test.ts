@@ -60,7 +60,7 @@ test('admits that it cannot order a crash and heartbeats that stopped in the sam
 });
 
 test.each([
-  [60, 'dependency', 'That release can also be the cause'],
+  [60, 'dependency', 'Version 2.0.0 can also be the cause'],
   [1_200, 'release', 'Version 2.0.0'],
 ])('names a release that crashes %i s after a dependency stopped', async (seconds, cause, text) => {
   stage.start('db');

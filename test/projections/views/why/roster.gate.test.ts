@@ -145,3 +145,16 @@ test('a new registration is no restart if the history has lost the failure befor
   stage.start('web/a');
   expect(await summaryOf()).not.toContain('restarted');
 });
+
+test('a member without the events of a series of restarts does not claim that the instance failed', async () => {
+  for (let round = 0; round < 4; round++) {
+    stage.wait(20);
+    stage.start('web/a');
+    stage.wait(20);
+    stage.stop('web/a');
+  }
+  stage.start('web/a');
+  expect(await summaryOf()).toMatch(/Instance a restarted \d times/);
+  stage.history.reset(stage.state.position);
+  expect(await summaryOf()).toMatch(/Instance a restarted or failed \d times/);
+});

@@ -36,8 +36,8 @@ test('lists a drain together with its end', async () => {
   stage.drain('api', false);
   stage.wait(300);
   stage.crash('api');
-  const texts = (await stage.why('api')).facts.map(({ text }) => text);
-  expect(texts.join(' ')).toMatch(/was drained.* was undrained.* crashed/);
+  const texts = (await stage.why('api')).changes?.map(({ text }) => text);
+  expect(texts).toEqual(['a added', 'a drained', 'a undrained', 'a crashed with exit code 7']);
 });
 
 test('calls a service up while some of its instances drain, and draining when all do', async () => {
@@ -121,7 +121,7 @@ describe('a dependency in a peer region', () => {
     stage.crash('maps');
     expect(await stage.why('maps')).toMatchObject({
       cause: 'crash',
-      summary: expect.stringContaining('geo did not serve here then, but was up in the region us'),
+      summary: expect.stringContaining('geo is up in the region us'),
     });
   });
 });

@@ -139,7 +139,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
 
   test('why is the ledger down?', async () => {
     const explanation = await ask('why', { service: 'ledger' });
-    const { current_facts, ...rest } = (await call(registry.url, 'GET', '/v1/why/ledger')).body;
+    const { current_facts, statements: _, ...rest } = (await call(registry.url, 'GET', '/v1/why/ledger')).body;
     expect(explanation).toEqual(rest);
     expect(explanation.summary).toContain(current_facts[0].text);
     expect(explanation.cause).toBe('crash');

@@ -15,6 +15,9 @@ const clearlyMs = 90_000;
 /** A program is installed within this time after the old process has stopped. */
 const stopMs = 1_000;
 
+/** The table of changes shows a restart with one of these kinds. */
+const ofRestart: readonly string[] = ['restart', 'address', 'stop', 'undrain', 'update'];
+
 const passesOn = ({ hiddenFault }: Place): boolean => hiddenFault?.kind === '502' || hiddenFault?.kind === 'database';
 
 /** Judges the causes that `why` gives for the failing calls of one service. */
@@ -91,7 +94,7 @@ export class CallsExplained {
 
   #judgeRelease(failing: readonly Place[], { why, verdict }: Reports): void {
     const { story, day } = this.#fleet;
-    const { label } = this.#service;
+    const { label, name } = this.#service;
     const { places } = this.#hearing;
     const isBlamed = why.likely_causes?.includes('release') ?? false;
     const programOf = (place: Place) => place.installed.at(-1)?.program;
@@ -109,11 +112,13 @@ export class CallsExplained {
     const isSeen = releases.length > 0 || !isProbed || isSlow;
     if (failing.length > 0 && isPlain && isSeen && hadNoFailure(Math.min(...changes.map(({ atMs }) => atMs)))) {
       const [release] = releases;
+      const hasRow = why.changes?.some(({ service, kind }) => service === name && ofRestart.includes(kind)) === true;
       const isNamed = release
         ? isBlamed && why.summary.includes(release.program.version)
-        : why.current_facts?.some(
+        : hasRow ||
+          why.current_facts?.some(
             ({ kind, seen, text }) =>
-              (['change', 'restart'].includes(kind) || (isProbed && seen === 'check')) && why.summary.includes(text),
+              (kind === 'restart' || (isProbed && seen === 'check')) && why.summary.includes(text),
           ) === true;
       story.expect(
         release ? '5-release-omitted' : '5-restart-omitted',
@@ -127,9 +132,7 @@ export class CallsExplained {
       !places.some((other) => programOf(other) === programOf(place) && this.#hasSurvived(other));
     story.expect('5-false-release-of-calls', releases.some(fits), `why blames a release for the calls to ${label}`);
     // Until the first report has arrived, the registry cannot know that an outage is older than a release.
-    const [, later] = /cause of the later failures at ([^.]*)/.exec(why.summary) ?? [];
-    const explained = places.filter(({ host }) => later?.includes(host) ?? true);
-    const beganMs = this.#hearing.outageSinceMs(explained, verdict?.failing_calls?.callers);
+    const beganMs = this.#hearing.outageSinceMs(places, verdict?.failing_calls?.callers);
     const isEarlier = releases.some(({ atMs }) => atMs <= beganMs + firstReportMs);
     story.expect(
       '5-later-release-blamed',

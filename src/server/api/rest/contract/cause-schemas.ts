@@ -1,10 +1,18 @@
 import { z } from 'zod';
-import { causes, type Explanation, type Fact } from '../../../../shared/model/causes/explanation.ts';
+import {
+  causes,
+  changeKinds,
+  type Explanation,
+  type Fact,
+  type RecordedChange,
+  type Statement,
+  statementKinds,
+} from '../../../../shared/model/causes/explanation.ts';
 import { type ClusterEvent, clusterEventTypes } from '../../../../shared/replicated/causes/cluster-events.ts';
 import { longEnvironmentName, serviceName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 import { leaders } from './leadership-schema.ts';
-import { serviceFacts, verdict } from './verdict-schema.ts';
+import { serviceFacts, textParts, verdict } from './verdict-schema.ts';
 
 const fact = fieldsOf<Fact>()({
   kind: z
@@ -15,6 +23,27 @@ const fact = fieldsOf<Fact>()({
   actor: z.string().optional().describe('Who requested the change. Absent if nobody did.'),
   text: z.string().describe('One sentence. It can contain text from clients, such as the output of a check.'),
 }).describe('One recorded fact.');
+
+const recordedChange = fieldsOf<RecordedChange>()({
+  at: timestamp.describe('When the first of the equal changes happened.'),
+  until: timestamp.optional().describe('When the last one happened. Absent if that is the same time.'),
+  kind: z.enum(changeKinds).describe('A later release can add kinds.'),
+  subject: z.string().describe('What has changed, for people: a service, a node or the registry.'),
+  service: serviceName.optional().describe('The service that has changed.'),
+  nodes: z.array(z.string()).optional().describe('At most 20 nodes that have changed.'),
+  instances: z.array(z.string()).optional().describe('The ids of at most 20 instances that have changed.'),
+  instances_total: count.optional().describe('Number of the instances that have changed.'),
+  before: z.string().optional().describe('The version, environment or address before, if all the instances share it.'),
+  after: z.string().optional().describe('The version, environment or address after, if all the instances share it.'),
+  actors: z.array(z.string()).optional().describe('At most 20 of those who requested the changes.'),
+  text: z.string().describe('The change in a few words. It can contain text from clients.'),
+}).describe('All equal changes of one subject. The row claims no cause.');
+
+const statement = fieldsOf<Statement>()({
+  kind: z.enum(statementKinds).describe('fact and advice are current facts. A later release can add kinds.'),
+  text: z.string().describe('One or more sentences.'),
+  parts: textParts,
+}).describe('One part of the summary.');
 
 /** The schemas of the registry's own events and of the explanation of an outage. */
 export const causeSchemas = {
@@ -49,6 +78,14 @@ export const causeSchemas = {
       .optional()
       .describe('The services from this one to the dependency that is a likely cause. Absent without one.'),
     facts: z.array(fact).describe('The recorded facts, oldest first.'),
+    changes: z
+      .array(recordedChange)
+      .optional()
+      .describe('At most 10 changes from shortly before and during the problem, oldest first. Absent without any.'),
+    more_changes_since: timestamp
+      .optional()
+      .describe('Present if the list of changes may lack some. The history has all of them from this time on.'),
+    statements: z.array(statement).optional().describe('The parts of the summary, in their order.'),
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
     leaders,
     verdict,

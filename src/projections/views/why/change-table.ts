@@ -1,0 +1,142 @@
+/** Makes the table of what the history recorded shortly before and during a problem. The table claims no cause. */
+
+import { append } from '../../../shared/base/groups.ts';
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
+import { disturbances } from '../../../shared/model/causes/disturbances.ts';
+import type { Explanation, RecordedChange } from '../../../shared/model/causes/explanation.ts';
+import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { aboutInstances } from '../facts/scene.ts';
+import { maxNames } from '../verdict/call-texts.ts';
+import type { CallTrail } from './call-trail.ts';
+import type { Change } from './changes.ts';
+import type { Sources } from './investigation.ts';
+import { environmentOf } from './outages.ts';
+import { type Problem, RelatedChanges } from './related-changes.ts';
+import { labelOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
+
+const maxRows = 10;
+const maxLabels = 3;
+
+/** A stop is part of a restart or a release if the successor registers within this time. */
+const successionMs = 60_000;
+
+export interface TableQuery extends Omit<Problem, 'fromMs'> {
+  /** The times at which the problem, or a part of it, began. */
+  readonly beginnings: readonly number[];
+  readonly clusterEvents: readonly ClusterEvent[];
+}
+
+export type ChangeTable = Pick<Explanation, 'changes' | 'more_changes_since'>;
+
+/** If the table is full, the rows with the lowest ranks stay. */
+interface RankedRow {
+  readonly row: RecordedChange;
+  readonly rank: number;
+}
+
+export async function makeChangeTable(sources: Sources, trail: CallTrail, query: TableQuery): Promise<ChangeTable> {
+  const { reader } = sources;
+  if (query.beginnings.length === 0) return {};
+  const fromMs = Math.min(...query.beginnings) - shortlyMs;
+  const related = await new RelatedChanges(sources, { ...query, fromMs }).read(trail);
+  const ofRelated = await reader.run(combining(related.changes, query));
+  const ofNeighbours = await reader.run(combining(related.ofNeighbours, query));
+  const byRank = (rows: RankedRow[]) => rows.sort((one, other) => one.rank - other.rank).map(({ row }) => row);
+  const rows = [...byRank([...ofRelated, ...listClusterRows(query, fromMs)]), ...byRank(ofNeighbours)];
+  const changes = rows.slice(0, maxRows).sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
+  const hasMore = rows.length > maxRows || !related.isComplete;
+  return {
+    ...(changes.length > 0 && { changes }),
+    ...(hasMore && { more_changes_since: formatTimestamp(Math.floor(fromMs)) }),
+  };
+}
+
+/** A trigger comes shortly before a beginning, so those changes rank first. The others follow in the order of time. */
+function rankAt(atMs: number, { beginnings }: TableQuery): number {
+  const leads = beginnings.map((beganMs) => beganMs - atMs).filter((leadMs) => leadMs >= 0 && leadMs <= shortlyMs);
+  return leads.length > 0 ? Math.min(...leads) : atMs;
+}
+
+/** Makes one row of the equal changes of each subject. */
+function* combining(changes: readonly Change[], query: TableQuery): Sliced<RankedRow[]> {
+  const succeeded = new Set(changes.filter((change) => absorbsStop(change, query)).map(({ removal }) => removal));
+  const groups = new Map<string, Change[]>();
+  for (const change of changes) {
+    if (slice.isOver(longStep / 4)) yield;
+    if (change.kind === 'stop' && succeeded.has(change.event)) continue;
+    const words = change.kind === 'address' ? '' : change.words;
+    append(groups, JSON.stringify([nameSubject(change, query), change.kind, words]), change);
+  }
+  const rows: RankedRow[] = [];
+  for (const group of groups.values()) {
+    if (slice.isOver(group.length)) yield;
+    const rank = group.reduce((least, { event }) => Math.min(least, rankAt(event.atMs, query)), Infinity);
+    rows.push({ row: toRow(group, query), rank });
+  }
+  return rows;
+}
+
+/** If the problem began while the instance was away, its stop keeps a row of its own. */
+function absorbsStop({ event, removal }: Change, { beginnings }: TableQuery): boolean {
+  if (!removal || event.atMs - removal.atMs > successionMs) return false;
+  return !beginnings.some((beganMs) => removal.atMs <= beganMs && beganMs < event.atMs);
+}
+
+function nameSubject({ event, replaced = event.instance }: Change, query: TableQuery): string {
+  const { registration } = event.instance;
+  if (isNodeInstance(registration)) return 'node';
+  const environment = environmentOf(replaced);
+  const isElsewhere = environment !== undefined && environment !== (query.environment ?? assumedEnvironment);
+  return isElsewhere ? `${registration.name} in ${environment}` : registration.name;
+}
+
+function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
+  const [first, last] = [group[0], group.at(-1)] as [Change, Change];
+  const { kind, event } = first;
+  const instances = group.map((change) => change.event.instance);
+  const isOfNodes = isNodeInstance(event.instance.registration);
+  const labels = [
+    ...new Set(instances.map((each) => (isOfNodes && nodeNameOf(each.registration)) || labelOf(each))),
+  ].sort();
+  const names =
+    labels.length > maxLabels ? `${labels.length} ${isOfNodes ? 'nodes' : 'instances'}` : formatList(labels);
+  const isShared = (field: 'before' | 'after') => first[field] && group.every((each) => each[field] === first[field]);
+  const words = kind === 'address' && !isShared('after') ? 'got new addresses' : first.words;
+  // Whoever reports a failure has not made it.
+  const isRequested = kind !== 'crash' && kind !== 'failure' && kind !== 'recovery';
+  const actors = [...new Set(group.flatMap((change) => (isRequested && change.event.actor) || []))].slice(0, maxNames);
+  return {
+    at: formatTimestamp(event.atMs),
+    ...(last.event.atMs > event.atMs && { until: formatTimestamp(last.event.atMs) }),
+    kind,
+    subject: nameSubject(first, query),
+    ...(isOfNodes
+      ? { nodes: labels.slice(0, maxNames) }
+      : {
+          service: event.instance.registration.name,
+          ...aboutInstances(instances.map((each) => each.registration.id)),
+        }),
+    ...(isShared('before') && { before: first.before }),
+    ...(isShared('after') && { after: first.after }),
+    ...(actors.length > 0 && { actors }),
+    text: `${names} ${words}${group.length > labels.length ? `, ${group.length} times in all` : ''}`,
+  };
+}
+
+/** Returns the disturbances of the registry, and the uses of `expect` for the service. */
+function listClusterRows(query: TableQuery, fromMs: number): RankedRow[] {
+  return query.clusterEvents.flatMap(({ type, at, since = at, service, environment, actor, text }) => {
+    const isOwn = service === query.service && environment === (query.environment ?? assumedEnvironment);
+    const isInTime = Date.parse(at) >= fromMs && Date.parse(since) <= query.untilMs;
+    if (!isInTime || !(isOwn || disturbances.has(type))) return [];
+    const row: RecordedChange = isOwn
+      ? { at, kind: 'expected', subject: service, service, ...(actor && { actors: [actor] }), text }
+      : { at: since, ...(since !== at && { until: at }), kind: 'registry', subject: 'registry', text };
+    return { row, rank: rankAt(Date.parse(since), query) };
+  });
+}

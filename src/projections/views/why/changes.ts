@@ -1,0 +1,121 @@
+/** Classifies the events of one service for the table of changes. */
+
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { shortLine } from '../../../shared/base/text/printable.ts';
+import type { RecordedChange } from '../../../shared/model/causes/explanation.ts';
+import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
+import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
+import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
+import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
+import { isCrash } from './losses.ts';
+import { environmentOf } from './outages.ts';
+import { crashText, listOf, quoted } from './sentences.ts';
+
+interface Description extends Pick<RecordedChange, 'kind' | 'before' | 'after'> {
+  /** The words that follow the names of the instances. They fit one instance and several. */
+  readonly words: string;
+}
+
+export interface Change extends Description {
+  readonly event: RegistryEvent;
+  /** The instance as it was before, or the removed instance whose id or address it has taken. */
+  readonly replaced: Instance | undefined;
+  /** The removal of that instance. */
+  readonly removal: RegistryEvent | undefined;
+}
+
+/**
+ * @param events the events of one service, oldest first
+ * @param versions the versions that ran before the events
+ */
+export function* findingChanges(events: readonly RegistryEvent[], versions: ReadonlySet<string>): Sliced<Change[]> {
+  const changes: Change[] = [];
+  const removals = new Map<string, RegistryEvent>();
+  const known = new Set(versions);
+  for (const event of events) {
+    if (slice.isOver(longStep / 4)) yield;
+    const { instance, previous } = event;
+    if (isRemoval(event)) for (const key of listKeys(instance)) removals.set(key, event);
+    const removal = previous ? undefined : listKeys(instance).flatMap((key) => removals.get(key) ?? [])[0];
+    if (removal) for (const key of listKeys(removal.instance)) removals.delete(key);
+    // Once a new version has appeared, each further instance is stated with its version, so that a rollback shows too.
+    const hasOtherVersion = known.add(instance.registration.version).size > Math.max(1, versions.size);
+    const replaced = previous ?? removal?.instance;
+    const description = replaced ? describeChange(event, replaced, removal) : describeStart(instance, hasOtherVersion);
+    if (description) changes.push({ ...description, event, replaced, removal });
+  }
+  return changes;
+}
+
+/** A successor has the id or the address of a removed instance. An instance in a preview is always another process. */
+function listKeys(instance: Instance): string[] {
+  const preview = isPreview(environmentOf(instance)) ? environmentOf(instance) : '';
+  const address = addressOf(instance.registration);
+  return [`${preview} id ${instance.registration.id}`, ...(address ? [`${preview} at ${address}`] : [])];
+}
+
+function describeStart({ registration: { version } }: Instance, hasOtherVersion: boolean): Description {
+  if (!hasOtherVersion || !statedVersion(version)) return { kind: 'added', words: 'added' };
+  return { kind: 'release', after: version, words: `added with version ${version}` };
+}
+
+function describeChange(event: RegistryEvent, replaced: Instance, removal?: RegistryEvent): Description | undefined {
+  const { instance } = event;
+  if (isRemoval(event)) return describeRemoval(event);
+  if (bootedHostsOf(event).length > 0) return { kind: 'boot', words: 'rebooted' };
+  for (const [kind, verb, read] of identities) {
+    const [before, after] = [read(replaced), read(instance)];
+    if (before !== after) return { kind, before, after, words: `${verb} ${after ?? 'none'}` };
+  }
+  if (replaced.leaseId === instance.leaseId)
+    return describeState(instance, replaced) ?? describeUpdate(event, replaced);
+  // A process that was only cut off registers again too, and so does the agent of a node that has kept running.
+  const mayHaveRun = removal ? removal.type === 'expired' : !isTakenAsUp(replaced) || replaced.presumed;
+  const isRestart = !mayHaveRun && !isNodeInstance(instance.registration);
+  return { kind: 'restart', words: isRestart ? 'restarted' : 'registered again' };
+}
+
+/** If one event changes several of these values, the first of them describes it. */
+const identities = [
+  ['move', 'moved to', (instance: Instance) => environmentOf(instance) ?? assumedEnvironment],
+  ['release', 'deployed with version', ({ registration }: Instance) => registration.version],
+  ['address', 'got the address', ({ registration }: Instance) => addressOf(registration)],
+] as const;
+
+function describeRemoval(event: RegistryEvent): Description {
+  if (event.type === 'expired') return { kind: 'failure', words: 'expired' };
+  if (isCrash(event)) return { kind: 'crash', words: crashText(event.reason) };
+  const { kind } = readReason(event.reason) ?? {};
+  return { kind: 'stop', words: kind === 'exit' || kind === 'stopped' ? 'stopped' : 'deregistered' };
+}
+
+function describeState(instance: Instance, previous: Instance): Description | undefined {
+  const { draining = false, note, reason = note } = instance.maintenance ?? {};
+  if (draining !== (previous.maintenance?.draining ?? false)) {
+    const words = `drained${reason ? `: ${quoted(reason)}` : ''}`;
+    return draining ? { kind: 'drain', words } : { kind: 'undrain', words: 'undrained' };
+  }
+  const [hadFailed, hasFailed] = [standingOf(previous).hasFailed, standingOf(instance).hasFailed];
+  if (hadFailed && isTakenAsUp(instance)) return { kind: 'recovery', words: 'became healthy' };
+  if (hadFailed || !hasFailed) return undefined;
+  const [{ source }, check] = [instance.registration, failingCheckOf(instance)];
+  if (source !== undefined) return { kind: 'failure', words: `failed in the source ${source}` };
+  return { kind: 'failure', words: check ? `failed the check ${shortLine(check.id, 200)}` : 'missed heartbeats' };
+}
+
+function describeUpdate({ type, instance }: RegistryEvent, previous: Instance): Description | undefined {
+  if (type !== 'updated') return undefined;
+  const fields: string[] = (['interfaces', 'metadata', 'checks', 'ttl'] as const).filter(
+    (field) => JSON.stringify(instance.registration[field]) !== JSON.stringify(previous.registration[field]),
+  );
+  const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
+  if (weight !== previousWeight) fields.push('weight');
+  return fields.length > 0 ? { kind: 'update', words: `changed ${listOf(fields)}` } : undefined;
+}

@@ -1,0 +1,131 @@
+/** Reads what has changed around a problem: in the service, in its dependencies and callers, and on its hosts. */
+
+import { append } from '../../../shared/base/groups.ts';
+import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { isReached } from '../../../shared/model/selector/reach.ts';
+import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
+import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { isFurther } from '../../../shared/replicated/environment-names.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import type { CallTrail } from './call-trail.ts';
+import { type Change, findingChanges } from './changes.ts';
+import { dependenciesOf, maxDependencies } from './dependencies.ts';
+import type { Sources } from './investigation.ts';
+
+/** The limits of one walk. Each service has its own, so that a crash loop cannot hide the changes of other services. */
+const maxEvents = 5_000;
+const budgetOfWalk = 30;
+
+/** How much all walks together may read from the archive. */
+const totalBudget = 200;
+
+export interface Problem {
+  readonly service: string;
+  readonly environment: Environment | undefined;
+  /** The services whose calls to this service fail. */
+  readonly callers: readonly string[];
+  /** The changes between these times count. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+export class RelatedChanges {
+  readonly changes: Change[] = [];
+  /** The registrations of other services on the nodes and at the addresses of the service. */
+  readonly ofNeighbours: Change[] = [];
+  /** This becomes false when the walk for one of the related services ends at a limit. */
+  isComplete = true;
+  readonly #sources: Sources;
+  readonly #problem: Problem;
+  /** The nodes, hosts and addresses of the service's instances. */
+  readonly #places = new Set<unknown>();
+  #firstRevision = 0;
+  #budgetLeft = totalBudget;
+
+  constructor(sources: Sources, problem: Problem) {
+    this.#sources = sources;
+    this.#problem = problem;
+  }
+
+  async read(trail: CallTrail): Promise<this> {
+    const { reader } = this.#sources;
+    const { service, environment, callers, fromMs } = this.#problem;
+    this.#firstRevision = (await reader.revisionAt(fromMs)) + 1;
+    const needed = new Set([service]);
+    for (const name of needed) {
+      const { changes, declared } = await reader.run(this.#examining(name, await this.#readEvents(name)));
+      this.changes.push(...changes);
+      for (const each of [...(await reader.run(trail.findingCalled(name, environment, fromMs))), ...declared])
+        if (needed.size <= maxDependencies) needed.add(each);
+    }
+    const others = new Set([...callers, agentService].filter((name) => !needed.has(name)));
+    for (const name of others)
+      this.changes.push(...(await reader.run(this.#examining(name, await this.#readEvents(name)))).changes);
+    await reader.run(this.#addingNeighbours(await this.#readEvents(), new Set([...needed, ...others])));
+    return this;
+  }
+
+  async #readEvents(service?: string): Promise<RegistryEvent[]> {
+    const { untilMs: limitMs } = this.#problem;
+    const granted = Math.min(budgetOfWalk, this.#budgetLeft);
+    const walk = { service, from: this.#firstRevision, limitMs, budget: { left: granted } };
+    const batches = this.#sources.reader.walk({ ...walk, direction: 1 });
+    const events: RegistryEvent[] = [];
+    let step = await batches.next();
+    for (; !step.done && events.length < maxEvents; step = await batches.next()) events.push(...step.value.events);
+    this.#budgetLeft -= granted - walk.budget.left;
+    if (service !== undefined && step.value !== true) this.isComplete = false;
+    return events.filter(({ atMs }) => atMs <= limitMs);
+  }
+
+  /** Returns the changes of a service that concern the problem's environment, and the dependencies that it declares there. */
+  *#examining(name: string, events: readonly RegistryEvent[]): Sliced<{ changes: Change[]; declared: Set<string> }> {
+    const [versions, declared] = [new Set<string>(), new Set<string>()];
+    const listed = this.#sources.catalog.service(name)?.headers() ?? [];
+    for (const instance of [...listed, ...events.map((event) => event.previous ?? event.instance)]) {
+      if (slice.isOver(longStep / 4)) yield;
+      if (!this.#concerns(instance)) continue;
+      if (instance.revision < this.#firstRevision) versions.add(instance.registration.version);
+      for (const each of dependenciesOf(instance)) declared.add(each);
+      if (name === this.#problem.service) this.#notePlaces(instance);
+    }
+    const concerns = ({ event: { instance }, replaced = instance }: Change): boolean =>
+      name === agentService ? this.#isOnOwnHost(instance) : this.#concerns(instance) || this.#concerns(replaced);
+    return { changes: (yield* findingChanges(events, versions)).filter(concerns), declared };
+  }
+
+  /** Returns whether an instance is in the environment of the problem, or is reached from there. */
+  #concerns({ registration: { name, metadata } }: InstanceHeader): boolean {
+    const { service, environment } = this.#problem;
+    if (name === service) return (metadata.environment ?? assumedEnvironment) === (environment ?? assumedEnvironment);
+    if (environment === undefined) return !isFurther(metadata.environment);
+    return isReached(metadata.environment, environment, (step) => !!this.#sources.catalog.service(name)?.sizeIn(step));
+  }
+
+  #notePlaces({ registration }: InstanceHeader): void {
+    const located = registration.locate?.() ?? unpackRegistration(registration);
+    for (const place of [nodeNameOf(located), addressOf(located), endpointsOf(located.interfaces)[0]?.host])
+      if (place !== undefined) this.#places.add(place);
+  }
+
+  #isOnOwnHost({ registration }: RegistryEvent['instance']): boolean {
+    const places = [nodeNameOf(registration), addressOf(registration), registration.metadata.node_address];
+    return places.some((place) => this.#places.has(place));
+  }
+
+  *#addingNeighbours(events: readonly RegistryEvent[], known: ReadonlySet<string>): Sliced<void> {
+    const byService = new Map<string, RegistryEvent[]>();
+    for (const event of events) {
+      if (slice.isOver(longStep / 4)) yield;
+      const { name } = event.instance.registration;
+      if (!known.has(name) && this.#isOnOwnHost(event.instance)) append(byService, name, event);
+    }
+    for (const [name, own] of byService) {
+      const { changes } = yield* this.#examining(name, own);
+      this.ofNeighbours.push(...changes.filter(({ kind }) => kind === 'added' || kind === 'release'));
+    }
+  }
+}
