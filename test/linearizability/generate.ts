@@ -49,20 +49,13 @@ type ClientLoop<Input, Output> =
  * A history of concurrent processes that use one sequential object. Each operation takes effect at one moment between its
  * call and its return, so the history is linearizable if the object keeps to its specification.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function generateHistory<Input, Output>(options: GeneratorOptions<Input, Output>): History<Input, Output> {
   const { draw, processes, operations, lost, nextInput, apply, meddle } = options;
   let clockMs = 0;
   const recorder = new HistoryRecorder<Input, Output>(() => clockMs++);
   const loops: ClientLoop<Input, Output>[] = Array.from({ length: processes }, () => ({ phase: 'idle' }));
   const wandering: Input[] = [];
-  const advanceCall = (loop: Exclude<ClientLoop<Input, Output>, { phase: 'idle' }>): ClientLoop<Input, Output> => {
-    if (loop.phase === 'effected') loop.call.returned(loop.output);
-    else if (draw() < lost) {
-      loop.call.unknown();
-      if (draw() < 0.5) wandering.push(loop.input);
-    } else return { phase: 'effected', output: apply(loop.input), call: loop.call };
-    return { phase: 'idle' };
-  };
   let called = 0;
   while (called < operations || loops.some(({ phase }) => phase !== 'idle')) {
     const process = Math.floor(draw() * processes);
@@ -77,7 +70,16 @@ export function generateHistory<Input, Output>(options: GeneratorOptions<Input, 
       if (called >= operations) continue;
       const input = nextInput();
       loops[process] = { phase: 'called', input, call: recorder.call(`p${process}`, input, `r${called++}`) };
-    } else loops[process] = advanceCall(loop);
+    } else if (loop.phase === 'called') {
+      if (draw() < lost) {
+        loop.call.unknown();
+        if (draw() < 0.5) wandering.push(loop.input);
+        loops[process] = { phase: 'idle' };
+      } else loops[process] = { phase: 'effected', output: apply(loop.input), call: loop.call };
+    } else {
+      loop.call.returned(loop.output);
+      loops[process] = { phase: 'idle' };
+    }
   }
   return recorder.history();
 }

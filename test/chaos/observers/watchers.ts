@@ -24,26 +24,25 @@ export function watchEvents(
 ): Watcher {
   let last = from;
   let isOpened = false;
-  const readStream = async (url: string | undefined): Promise<void> => {
-    const query = new URLSearchParams();
-    for (const [name, value] of Object.entries(received.part)) query.set(name, value);
-    if (last === null) query.set('initial', 'true');
-    else if (resumesBy === 'parameter') query.set('from', String(last));
-    const headers: Record<string, string> =
-      resumesBy === 'header' && last !== null ? { 'last-event-id': String(last) } : {};
-    const stream = await openEvents(`${url}/v1/watch?${query}`, signal, headers);
-    if (stream.status !== 200) return;
-    if (isOpened) received.reconnected();
-    isOpened = true;
-    for await (const { event, id, data } of stream.events) {
-      last = id ?? last;
-      received.take(event, id, data);
-    }
-  };
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   const run = async () => {
     for (let turn = 0; !signal.aborted; turn++) {
+      const query = new URLSearchParams();
+      for (const [name, value] of Object.entries(received.part)) query.set(name, value);
+      if (last === null) query.set('initial', 'true');
+      else if (resumesBy === 'parameter') query.set('from', String(last));
+      const headers: Record<string, string> =
+        resumesBy === 'header' && last !== null ? { 'last-event-id': String(last) } : {};
       try {
-        await readStream(urls[turn % urls.length]);
+        const stream = await openEvents(`${urls[turn % urls.length]}/v1/watch?${query}`, signal, headers);
+        if (stream.status === 200) {
+          if (isOpened) received.reconnected();
+          isOpened = true;
+          for await (const { event, id, data } of stream.events) {
+            last = id ?? last;
+            received.take(event, id, data);
+          }
+        }
       } catch {
         // The connection broke. The next member has the same history.
       }

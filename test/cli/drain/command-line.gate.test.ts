@@ -13,7 +13,8 @@ import { type CommandSurroundings, run } from '../command-line.ts';
 const page = readFileSync(new URL('../../../docs/restart.md', import.meta.url), 'utf8');
 const blocks = (language: string) =>
   [...page.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 'gs'))].map(([, code = '']) => code);
-const wordsOf = (line: string) => (line.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', '')).slice(2);
+const wordsOf = (line: string) =>
+  (line.replace(/^.*?chora-manifest drain /, '').match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', ''));
 const withoutTimes = (text: string) => text.replace(/\d{4}-[\dT:-]+Z/g, 'TIME');
 
 let registry: TestRegistry;
@@ -63,8 +64,8 @@ async function boot(name: string, server: Server, number: number): Promise<void>
 }
 
 it('prints what the manual shows for a refusal', async () => {
-  await register('billing');
-  const session = blocks('console')[1] ?? '';
+  await register('mailer');
+  const session = blocks('console')[0] ?? '';
   const [shown, codes] = [[] as string[], [] as number[]];
   for (const line of session.match(/(?<=^\$ ).*/gm) ?? []) {
     const { code, out, err } = await drain(wordsOf(line));
@@ -136,7 +137,7 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
   it('prints what the manual shows for a restart', async () => {
     await register('mail');
     await client.setMaintenance({ name: 'mail', id: 'mail-1', draining: true });
-    const session = (blocks('console')[0] ?? '').replaceAll('billing', 'mail').replaceAll('systemctl', 'true');
+    const session = (blocks('console')[1] ?? '').replaceAll('billing', 'mail').replaceAll('systemctl', 'true');
     const [line = '', ...shown] = session.split('\n');
     const onError = async (err: string) => {
       if (err.endsWith('Z.\n')) await client.setMaintenance({ name: 'mail', id: 'mail-1', draining: false });
@@ -145,7 +146,7 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
       beating = setInterval(() => client.heartbeat({ name: 'mail', id: 'mail-2' }).catch(() => {}), 200);
     };
     let beating: NodeJS.Timeout | undefined;
-    const { code, out, err } = await drain(wordsOf(line.slice(2)), { onError });
+    const { code, out, err } = await drain(wordsOf(line), { onError });
     clearInterval(beating);
     // The long lease of this test extends the limit.
     const printed = withoutTimes(err + out).replace('40m00s', '30m');
@@ -174,7 +175,7 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
   });
 
   it('drains and reboots a node as the manual shows', async ({ onTestFinished }) => {
-    const [reboot = [], lasting = [], undo = []] = blocks('sh').join('').trim().split('\n').map(wordsOf);
+    const [reboot = [], lasting = [], undo = []] = blocks('console').slice(2).join('').trim().split('\n').map(wordsOf);
     const [first, second] = [await listen(), await listen()];
     // The heartbeats keep the nodes alive. After the reboot, they are also the proof for a service without checks.
     const beating = setInterval(() => beatForNodes().catch(() => {}), 500);

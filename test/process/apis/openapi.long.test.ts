@@ -15,70 +15,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-const admin = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
-
-/** Sends each example of the description, and expects it to succeed. @returns the examples that are reads */
-async function sendExamples(
-  members: Cluster,
-  documented: Documented,
-  ask: (request: HttpRequest, at?: string) => Promise<HttpAnswer>,
-): Promise<readonly HttpRequest[]> {
-  const [url = '', other = ''] = members.urls;
-  const again: HttpRequest[] = [];
-  let invitation = '';
-  let forHosts = { id: '', invitation: '' };
-  // Only a lock with a holder can be revoked.
-  await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
-  // Only a node that a host agent has registered can be drained.
-  const node = { name: 'db-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
-  await send(url, { method: 'PUT', path: hostedPath, json: { node, service: null, checks: [], maintenance: null } });
-  const source = '/v1/sources/prod-a';
-  const opening = documented.examples().find(({ method, path }) => method === 'PUT' && path.includes('/sources/'));
-  for (const request of documented.examples()) {
-    // A change needs the real lease of its source, and only a source without a holder can be deleted.
-    const opened = request.path.includes('/sources/') && (await ask({ ...opening, path: source }));
-    const lease_id = opened && JSON.parse(opened.text).lease_id;
-    const ofSource = opened && request.method === 'POST' && { json: { ...Object(request.json), lease_id } };
-    if (opened && request.method === 'DELETE')
-      await ask({ method: 'POST', path: `${source}/changes`, json: { lease_id, close: true } });
-    if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
-    const writeTo = request.path.endsWith('/drained/node-3') ? members.url(2) : url;
-    // Only the id of a real invitation can be revoked.
-    const path = request.path
-      .replace(/(?<=\/invitations\/).+/, () => invitation)
-      .replace(/(?<=\/node-invitations\/)[^/]+/, () => forHosts.id)
-      .replace(/\/nodes\/db-1$/, '/nodes/db-2');
-    // The node db-1 is alive, so db-2 is the host that enrols and is removed.
-    const secret = forHosts.invitation.split('.')[1];
-    const ofHost = path.endsWith('/enrolments') && { json: { ...Object(request.json), secret, node: 'db-2' } };
-    const answer = await ask(
-      { ...request, ...ofSource, ...ofHost, path, headers: admin },
-      request.method === 'GET' ? other : writeTo,
-    );
-    const { status } = answer;
-    if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
-    if (request.method === 'POST' && path.endsWith('/node-invitations')) forHosts = JSON.parse(answer.text);
-    expect([request.method, request.path, status < 300], answer.text).toEqual([request.method, request.path, true]);
-    if (request.method === 'GET') again.push(request);
-  }
-  return again;
-}
-
-function expectedWithoutMajority(request: HttpRequest): unknown {
-  if (/\/(drained|invitations)\//.test(request.path)) return 404;
-  const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|metrics\/services|docs|openapi\.json)$/.test(
-    request.path,
-  );
-  // Each member keeps its own invitations, so it lists and revokes them without a majority.
-  const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
-  // Prometheus's discovery falls back to a stale read, so that the monitoring works during an outage.
-  const isDiscovery = request.path.startsWith('/v1/sd/prometheus');
-  // A report of failed calls needs no leader.
-  const isReport = request.path === '/v1/call-reports';
-  if (isOwn || isListing || isDiscovery) return 200;
-  return isReport ? 204 : expect.toSatisfy((code) => code >= 503);
-}
-
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 test('real members respond as their description specifies: on success, on errors, and without a majority', async () => {
   cluster = await startCluster({
     nodes: 3,
@@ -108,7 +45,44 @@ test('real members respond as their description specifies: on success, on errors
     if (!end.signal.aborted) throw error;
   });
 
-  const again = await sendExamples(cluster, documented, ask);
+  const admin = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
+  const again: HttpRequest[] = [];
+  let invitation = '';
+  let forHosts = { id: '', invitation: '' };
+  // Only a lock with a holder can be revoked.
+  await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
+  // Only a node that a host agent has registered can be drained.
+  const node = { name: 'db-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
+  await send(url, { method: 'PUT', path: hostedPath, json: { node, service: null, checks: [], maintenance: null } });
+  const source = '/v1/sources/prod-a';
+  const opening = documented.examples().find(({ method, path }) => method === 'PUT' && path.includes('/sources/'));
+  for (const request of documented.examples()) {
+    // A change needs the real lease of its source, and only a source without a holder can be deleted.
+    const opened = request.path.includes('/sources/') && (await ask({ ...opening, path: source }));
+    const lease_id = opened && JSON.parse(opened.text).lease_id;
+    const ofSource = opened && request.method === 'POST' && { json: { ...Object(request.json), lease_id } };
+    if (opened && request.method === 'DELETE')
+      await ask({ method: 'POST', path: `${source}/changes`, json: { lease_id, close: true } });
+    if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
+    const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
+    // Only the id of a real invitation can be revoked.
+    const path = request.path
+      .replace(/(?<=\/invitations\/).+/, () => invitation)
+      .replace(/(?<=\/node-invitations\/)[^/]+/, () => forHosts.id)
+      .replace(/\/nodes\/db-1$/, '/nodes/db-2');
+    // The node db-1 is alive, so db-2 is the host that enrols and is removed.
+    const secret = forHosts.invitation.split('.')[1];
+    const ofHost = path.endsWith('/enrolments') && { json: { ...Object(request.json), secret, node: 'db-2' } };
+    const answer = await ask(
+      { ...request, ...ofSource, ...ofHost, path, headers: admin },
+      request.method === 'GET' ? other : writeTo,
+    );
+    const { status } = answer;
+    if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
+    if (request.method === 'POST' && path.endsWith('/node-invitations')) forHosts = JSON.parse(answer.text);
+    expect([request.method, request.path, status < 300], answer.text).toEqual([request.method, request.path, true]);
+    if (request.method === 'GET') again.push(request);
+  }
   await ask({ method: 'POST', path: '/v1/services', json: billing });
   for (const { path } of again) {
     const stale = `${path}${path.includes('?') ? '&' : '?'}consistency=stale`;
@@ -152,7 +126,18 @@ test('real members respond as their description specifies: on success, on errors
     // The example has removed node-3.
     const request = { ...example, path: example.path.replace('node-3', 'node-2') };
     const { status } = await ask({ ...request, headers: admin });
-    expect([request.path, status]).toEqual([request.path, expectedWithoutMajority(request)]);
+    const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|metrics\/services|docs|openapi\.json)$/.test(
+      request.path,
+    );
+    // Each member keeps its own invitations, so it lists and revokes them without a majority.
+    const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
+    // Prometheus's discovery falls back to a stale read, so that the monitoring works during an outage.
+    const isDiscovery = request.path.startsWith('/v1/sd/prometheus');
+    // A report of failed calls needs no leader.
+    const isReport = request.path === '/v1/call-reports';
+    const expected = isOwn || isListing || isDiscovery ? 200 : isReport ? 204 : expect.toSatisfy((code) => code >= 503);
+    const isForOther = /\/(drained|invitations)\//.test(request.path);
+    expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }
 });
 

@@ -1,4 +1,4 @@
-/** Runs Patroni's setup of docs/consul.md while members fail, and checks that there are never two PostgreSQL primaries. */
+/** Runs Patroni's setup of docs/patroni.md while members fail, and checks that there are never two PostgreSQL primaries. */
 
 import { chmodSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
@@ -93,19 +93,19 @@ test.skipIf(isSkipped)(
 );
 
 test.skipIf(isSkipped).for(['the proxy', 'one member'])(
-  'Patroni uses a secured cluster through %s as docs/consul.md describes, and stays the primary while its token is replaced',
+  'Patroni uses a secured cluster through %s as docs/patroni.md describes, and stays the primary while its token is replaced',
   { timeout: 600_000 },
   async (way) => {
     const { url, directory, caFile, shell } = await startSecuredMember();
     // Patroni runs as another user, who must be able to read the CA.
     chmodSync(directory, 0o755);
-    const setup = sectionOf('consul.md', 'Set it up');
+    const setup = sectionOf('patroni.md', 'Set it up');
     const [createToken = ''] = blocksIn(setup, 'sh');
     const proxy = await startLocalProxy([url, url, url], caFile);
     const shown =
       way === 'the proxy'
         ? adapted(blocksIn(setup, 'yaml').join(''), { '127.0.0.1:8500': new URL(proxy.url).host })
-        : adapted(blocksIn(sectionOf('consul.md', 'Without an agent'), 'yaml').join(''), {
+        : adapted(blocksIn(sectionOf('patroni.md', 'Without an agent'), 'yaml').join(''), {
             '10.0.0.1:8500': new URL(url).host,
             '/etc/patroni/ca.pem': caFile,
           });

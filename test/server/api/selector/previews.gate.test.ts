@@ -134,7 +134,7 @@ test('the example of a preview in the manual prints what the manual shows', asyn
   const steps = [...page.matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)];
   expect(steps).toHaveLength(5);
   for (const [, line = '', shown] of steps) {
-    const [program, ...words] = line.replace('services.yaml', '-').split(' ');
+    const [program, ...words] = line.replace('npx ', '').replace('services.yaml', '-').split(' ');
     if (program === 'dig') expect(`${await dns.find(words.at(-1) ?? '')}\n`, line).toBe(shown);
     else expect(await run([...words, '--url', running.url], { input }), line).toMatchObject({ code: 0, out: shown });
   }
