@@ -139,6 +139,7 @@ function report(resultsFiles: readonly string[]): number {
   }
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function main(parameters: readonly string[]): Promise<number> {
   const program = commandLine();
   try {
@@ -151,11 +152,8 @@ async function main(parameters: readonly string[]): Promise<number> {
     for (const { name, title } of knownScenarios) say(`${name.padEnd(18)} ${title}`);
     return exitCodes.done;
   }
-  return flags.report === undefined ? measure(flags) : report(flags.report);
-}
-
-function chooseSettings(flags: Flags): typeof usualSettings {
-  return {
+  if (flags.report !== undefined) return report(flags.report);
+  const settings = {
     ...usualSettings,
     previous: flags.previous,
     mainCases: flags.mainCases,
@@ -163,10 +161,6 @@ function chooseSettings(flags: Flags): typeof usualSettings {
     durationMs: flags.seconds === undefined ? usualSettings.durationMs : flags.seconds * 1_000,
     settleMs: flags.settle && flags.settle * 1_000,
   };
-}
-
-/** Runs the chosen scenarios, and returns the exit code. */
-async function measure(flags: Flags): Promise<number> {
   const interrupted = new AbortController();
   // A second signal ends the program at once, and leaves processes and directories behind.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
@@ -181,7 +175,7 @@ async function measure(flags: Flags): Promise<number> {
     const results = await runBench({
       scenarios: flags.only ? scenariosNamed(flags.only) : flags.all ? allScenarios : usualScenarios,
       nodes: [process.execPath, ...(flags.node === undefined ? [] : [flags.node])].map(nodeAt),
-      settings: chooseSettings(flags),
+      settings,
       etcds: [...(etcd ? [etcd] : []), ...(flags.otherEtcd === undefined ? [] : [flags.otherEtcd])].map(etcdAt),
       parentDirectory: flags.dir,
       cpuProfileDirectory: flags.cpuProfile,

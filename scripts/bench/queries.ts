@@ -145,23 +145,17 @@ async function measure({ question, work, times = 1, before }: Row, round: number
 let blocking = 0;
 let failed = 0;
 
-type Measurement = Awaited<ReturnType<typeof measure>>;
-
-async function measureBatches(row: Row): Promise<Measurement[][]> {
-  const measured: Measurement[][] = [];
-  const isOnce = row.work !== undefined;
-  // The first batch warms up.
-  for (let batch = isOnce ? 1 : 0; batch <= (isOnce ? 1 : batches); batch++) {
-    const inBatch: Measurement[] = [];
-    for (let i = 0; i < (isOnce ? 1 : rounds); i++) inBatch.push(await measure(row, batch * rounds + i));
-    if (batch > 0) measured.push(inBatch);
-  }
-  return measured;
-}
-
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function measureEach(rows: readonly Row[]): Promise<void> {
   for (const row of rows.filter(({ what }) => what.includes(values.only))) {
-    const measured = await measureBatches(row);
+    const measured: Awaited<ReturnType<typeof measure>>[][] = [];
+    const isOnce = row.work !== undefined;
+    // The first batch warms up.
+    for (let batch = isOnce ? 1 : 0; batch <= (isOnce ? 1 : batches); batch++) {
+      const inBatch: (typeof measured)[number] = [];
+      for (let i = 0; i < (isOnce ? 1 : rounds); i++) inBatch.push(await measure(row, batch * rounds + i));
+      if (batch > 0) measured.push(inBatch);
+    }
     const longest = (of: 'blocksMs' | 'garbageMs') =>
       median(measured.map((batch) => Math.max(...batch.map((each) => each[of]))));
     const all = measured.flat();

@@ -46,38 +46,33 @@ export async function resumeWatches(
   const clients = grpcTargets.map((target) => new Client(target, credentials.createInsecure(), options));
   const responses = messageOf('manifest.v1.WatchResponse');
 
-  /** Reads one stream, and returns whether the watch has all its events. */
-  async function readStream(
-    stream: AsyncIterable<Buffer>,
-    seen: { revision: number; events: number },
-  ): Promise<boolean> {
-    for await (const bytes of stream) {
-      if (name === 'etcd') return true;
-      const response = responses.deserialize(bytes) as WatchResponse;
-      if (response.compacted) problems.compacted++;
-      if (response.change || response.statuses) seen.revision = Number(response.revision);
-      seen.events += instancesIn(response);
-      if (seen.events >= eventsOfEach) return true;
-    }
-    return false;
-  }
-
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async function follow(client: Client, service: string): Promise<void> {
-    const seen = { revision: afterRevision, events: 0 };
+    let [revision, events] = [afterRevision, 0];
     while (Date.now() < deadline) {
       signal.throwIfAborted();
       const stream = client.makeBidiStreamRequest(watchCalls[name].path, same, same, { deadline });
       stream.on('error', () => {});
-      stream.write(Buffer.from(watchRequest(name, service, seen.revision)));
+      stream.write(Buffer.from(watchRequest(name, service, revision)));
       if (name === 'manifest') stream.end();
-      // A stream that fails counts as broken, like a stream that the member has ended.
-      const isComplete = await readStream(stream, seen).catch(() => false);
-      stream.cancel();
-      if (isComplete) return;
+      try {
+        for await (const bytes of stream) {
+          if (name === 'etcd') return;
+          const response = responses.deserialize(bytes) as WatchResponse;
+          if (response.compacted) problems.compacted++;
+          if (response.change || response.statuses) revision = Number(response.revision);
+          events += instancesIn(response);
+          if (events >= eventsOfEach) return;
+        }
+      } catch {
+        // The watch is counted as broken below, like a watch that the member has ended.
+      } finally {
+        stream.cancel();
+      }
       problems.broken++;
       await sleep(retryMs);
     }
-    throw new Error(`The watch of ${service} got ${seen.events} of ${eventsOfEach} events within ${timeoutMs} ms.`);
+    throw new Error(`The watch of ${service} got ${events} of ${eventsOfEach} events within ${timeoutMs} ms.`);
   }
 
   try {
